@@ -57,6 +57,12 @@ export class ServedStream {
     if (!this.#response.destroyed) this.#response.write(frames);
   }
 
+  /** Makes the member dial again, without counting this peer as inactive meanwhile. */
+  end(): void {
+    clearInterval(this.#timer);
+    this.#response.end();
+  }
+
   destroy(): void {
     clearInterval(this.#timer);
     this.#response.destroy();

@@ -48,7 +48,8 @@ async function standbyPort(): Promise<{ port: number; relayed: string[] }> {
   const relayed: string[] = [];
   const routes = new VirtualMemberRoutes({
     clusterId: 1n,
-    virtual: new Set(),
+    isVirtual: () => false,
+    promoteLearner: async () => 'not found',
     isMember: () => false,
     version: () => undefined,
     forwardLeaseRequest: async path => {

@@ -93,7 +93,7 @@ function refused(reason: string, answer: string): RowOptions {
 }
 
 const CHANGE_REFUSED = refused(
-  'the standby only allows replacing a real member, and refuses with a change that always fails',
+  'this standby has no URL for another virtual member, and cannot lose one',
   'FAILED_PRECONDITION: etcdserver: can only promote a learner member',
 );
 const ALARM_REFUSED = refused(
@@ -113,7 +113,6 @@ export const CLUSTER_ROWS: readonly Row[] = [
     error: /too many learner/,
   }),
   add('a peer URL in use', ({ self }) => ({ peerURLs: self.peerURLs }), {
-    ...CHANGE_REFUSED,
     error: /Peer URLs already exists/,
   }),
   add('an invalid URL', { peerURLs: ['invalid'] }, { error: /URLs are invalid/ }),
@@ -137,15 +136,11 @@ export const CLUSTER_ROWS: readonly Row[] = [
     },
   ),
   remove('a restricted user', { ID: MISSING_MEMBER }, DENIED),
-  update(
-    'the same peer URL',
-    ({ self }) => ({ ID: self.ID, peerURLs: self.peerURLs }),
-    CHANGE_REFUSED,
-  ),
+  update('the same peer URL', ({ self }) => ({ ID: self.ID, peerURLs: self.peerURLs })),
   update(
     'a missing member',
     ({ unusedPeerUrl }) => ({ ID: MISSING_MEMBER, peerURLs: [unusedPeerUrl] }),
-    { ...CHANGE_REFUSED, ...NO_MEMBER },
+    NO_MEMBER,
   ),
   update('a restricted user', ({ self }) => ({ ID: self.ID, peerURLs: self.peerURLs }), DENIED),
   promote('a voting member', ({ self }) => ({ ID: self.ID }), {

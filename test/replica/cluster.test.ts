@@ -41,7 +41,7 @@ describe('the members of a standby', () => {
       'STANDBY_MEMBERS',
     ],
     [
-      'there is a learner',
+      'there is a learner before the first snapshot',
       [real, ...own, member(4n, 'http://b:1', { isLearner: true })],
       [REAL],
       'STANDBY_MEMBERS',

@@ -67,7 +67,8 @@ test('keepalives that keep failing are a problem until one succeeds', async () =
 test('a keepalive that cannot be forwarded leaves its connection open', async () => {
   const routes = new VirtualMemberRoutes({
     clusterId: 1n,
-    virtual: new Set(),
+    isVirtual: () => false,
+    promoteLearner: async () => 'not found',
     isMember: () => true,
     version: () => undefined,
     forwardLeaseRequest: async () => undefined,

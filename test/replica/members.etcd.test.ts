@@ -19,12 +19,12 @@ test('a machine is replaced by removing its member and adding a new one', async 
   };
   const replacement = await pair.newMember('s3');
   const add = ['member', 'add', 's3', `--peer-urls=${replacement.peerUrl}`];
-  // The addition would end the virtual majority. At first etcd itself rejects it, because the
-  // cluster has only just started.
+  // There is no URL for another virtual member. At first etcd itself rejects the addition, because
+  // the cluster has only just started.
   await until(async () => {
     await expect(pair.ctl(add)).rejects.toThrow();
     const { last_errors } = await pair.syncer.status();
-    return last_errors.some(({ code }) => code === 'STANDBY_CHANGE_REFUSED');
+    return last_errors.some(({ message }) => message.includes('widen --virtual-member-ports'));
   }, 'etcd-syncer to reject the change');
   const virtualId = await idOf('etcd-syncer-of-\\w+-0');
   await expect(pair.ctl(['member', 'remove', virtualId])).rejects.toThrow('can only promote');

@@ -152,15 +152,20 @@ test('erased client URLs are restored from any list that has them, and otherwise
     source: 1n,
     isFollowing: () => true,
     isConnected: () => true,
+    lastChangeIndex: () => 0,
+    servesReads: () => true,
+    hasEndedReplication: () => false,
+    onChanged: () => injected.push('changed'),
+    onReplaced: next => injected.push(next),
     removeLearner: id => injected.push(id),
     onPromoting: () => expect.unreachable(),
     inject: data => injected.push(decodePayload(data, { v2Requests: false })),
   });
   expect(await members.forSnapshot()).toContainEqual(server(1));
-  await members.poll(false);
+  await members.poll();
   expect([...injected, ...members.problems]).toEqual([]);
   vi.advanceTimersByTime(CONFIRM_MS);
-  await members.poll(false);
+  await members.poll();
   expect(injected).toMatchObject([{ request: { memberId: 1n, clientUrls: ['http://m1:2379'] } }]);
   expect(members.problems).toMatchObject([
     { code: 'STANDBY_CLIENT_URLS', text: expect.stringContaining('m2') },

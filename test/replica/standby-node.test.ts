@@ -82,8 +82,13 @@ function newStandby({
   };
   const node = new StandbyNode({
     id: SELF,
-    others: [8n],
-    members: ids.map(id => ({ ...MEMBER, id })),
+    voters: ids,
+    nonVoters: [],
+    departing: () => [8n],
+    isMember: () => true,
+    changeMembers: () => expect.unreachable(),
+    isChangingMembers: () => false,
+    members: () => ids.map(id => ({ ...MEMBER, id })),
     record: undefined,
     write: async () => undefined,
     log: {

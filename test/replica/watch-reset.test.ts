@@ -42,7 +42,7 @@ test.each([
   const peerUrls = [await startMember(pages)];
   const members = [{ id: 10n, name: 's0', peerUrls, clientUrls: [], isLearner: false }];
   const reset = new WatchReset(contextOf(config, logger), {
-    clientPorts: { members, http, peerTls },
+    clientPorts: () => ({ members, http, peerTls }),
     file: '',
     dir: '',
     sender: {} as SnapshotSender,

@@ -97,17 +97,18 @@ function encodeMemberChange(
   member: Member,
   requestId: bigint,
 ): Uint8Array {
-  const { id, name, peerUrls, isLearner } = member;
+  const context = new TextEncoder().encode(encodeMemberJson({ ...member, clientUrls: [] }));
+  return encodeConfChange({ id: requestId, type, nodeId: member.id, context });
+}
+
+/** Encodes a member as etcd does (membership.Member). */
+export function encodeMemberJson({ id, name, peerUrls, clientUrls, isLearner }: Member): string {
   // The ID is spliced in, because JSON.stringify cannot encode 64-bit integers.
   const rest = JSON.stringify({
     peerURLs: peerUrls,
     ...(isLearner && { isLearner }),
     ...(name !== '' && { name }),
+    ...(clientUrls.length > 0 && { clientURLs: clientUrls }),
   });
-  return encodeConfChange({
-    id: requestId,
-    type,
-    nodeId: id,
-    context: new TextEncoder().encode(`{"id":${id},${rest.slice(1)}`),
-  });
+  return `{"id":${id},${rest.slice(1)}`;
 }

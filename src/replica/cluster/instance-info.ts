@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import { NATURAL } from '../../base/util/stored-json.ts';
+import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 
 /** Served at the peer URLs of an instance's virtual members, where the others can find it. */
 export const INSTANCE_PATH = '/etcd-syncer/instance';
@@ -25,6 +26,21 @@ export const INSTANCE_INFO = z.object({
 
 /** What an instance tells the others about itself. */
 export type InstanceInfo = z.infer<typeof INSTANCE_INFO>;
+
+const FETCH_TIMEOUT_MS = 1_000;
+
+/** Asks the instance at a virtual member's URL. Rejects if none responds there for this standby. */
+export async function fetchInstance(
+  http: PeerHttp,
+  url: string,
+  clusterId: bigint,
+  signal: AbortSignal,
+): Promise<InstanceInfo> {
+  const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
+  const timeout = { limitMs: FETCH_TIMEOUT_MS, signal };
+  const { body } = await http.get(peerUrl(url, INSTANCE_PATH), headers, undefined, timeout);
+  return INSTANCE_INFO.parse(JSON.parse(body.toString('utf8')));
+}
 
 /** How long an instance leaves the takeover to each one with a newer record, or an equal one. */
 const NEWER_RECORD_MS = 3_000;

@@ -76,7 +76,7 @@ export function promotedElsewhere(): SyncerError {
 }
 
 /**
- * Resolves once a majority of the members lists all virtual members, without the mark. Otherwise
+ * Resolves once a majority of the members lists a virtual majority, without the mark. Otherwise
  * throws STANDBY_LED or STANDBY_UNREACHABLE.
  */
 export function requireNoPromotion(
@@ -87,8 +87,13 @@ export function requireNoPromotion(
   let failed = 0;
   return new Promise((resolve, reject) => {
     const onMembers = ({ members }: { readonly members: readonly Member[] }): void => {
-      const isComplete = virtual.every(({ id }) => members.some(member => member.id === id));
-      if (!isComplete || hasPromotionMark(members)) reject(promotedElsewhere());
+      // Their number is no sign, because a member may lag behind a membership change.
+      const voters = members.filter(({ isLearner }) => !isLearner);
+      const listed = voters.filter(
+        each => isVirtual(each) || virtual.some(({ id }) => id === each.id),
+      );
+      if (2 * listed.length <= voters.length || hasPromotionMark(members))
+        reject(promotedElsewhere());
       else if (++unmarked > real.length / 2) resolve();
     };
     const onError = (error: unknown): void => {

@@ -1,8 +1,10 @@
+import { randomBytes } from 'node:crypto';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
+import { hasPublished } from './attributes.ts';
 
 /**
  * Matches the name that a virtual member gets when the standby is seeded, that is, when it installs
@@ -11,6 +13,13 @@ import type { PeerHttp } from '../../transport/peer-http.ts';
 const VIRTUAL_NAME = /^etcd-syncer-of-([0-9a-f]{1,16})-\d+(?:-promoting)?$/;
 /** See cluster/promotion-mark.ts. */
 export const PROMOTING_SUFFIX = '-promoting';
+/**
+ * A virtual member that is added to a growing standby has these upper 40 bits in its ID. They identify
+ * it if etcd 3.5 forgets its name, and sort it last, so that the same virtual member keeps leading.
+ * The other bits are random, because etcd never accepts a removed ID again.
+ */
+const ADDED_ID_PREFIX = 0xff_ffff_e7cdn;
+const ADDED_ID_BITS = 24n;
 
 /**
  * The membership of a standby: its real etcd members, and the virtual members that etcd-syncer
@@ -18,9 +27,42 @@ export const PROMOTING_SUFFIX = '-promoting';
  */
 export interface StandbyCluster {
   readonly clusterId: bigint;
+  /** The etcd servers among which etcd-syncer needs a majority. */
   readonly real: readonly Member[];
+  /** The other etcd servers: learners, and an `unstartedSecond`. They only receive the log. */
+  readonly nonVoters?: readonly Member[];
   /** The first virtual member acts as the leader. */
   readonly virtual: readonly [Member, ...Member[]];
+}
+
+/** Returns every etcd server of the standby. */
+export function serversOf({ real, nonVoters = [] }: StandbyCluster): readonly Member[] {
+  return [...real, ...nonVoters];
+}
+
+export function membersOf(cluster: StandbyCluster): readonly Member[] {
+  return [...serversOf(cluster), ...cluster.virtual];
+}
+
+/**
+ * Returns the member that was added to a standby of one, until it has published its name. Counting it
+ * would stop the standby, for good if its URL was mistyped. Not counting it is safe, because every
+ * majority of two includes the first member too.
+ */
+export function unstartedSecond(members: readonly Member[]): Member | undefined {
+  const voters = members.filter(member => !(member.isLearner || isVirtual(member)));
+  const isPair = voters.length === 2 && voters.some(hasPublished) && members.some(isVirtual);
+  return isPair ? voters.find(member => member.name === '' && !hasPublished(member)) : undefined;
+}
+
+/** A promoted cluster would have no quorum with it. */
+export function describeUnstarted({ id, peerUrls }: Member): string {
+  return `standby member ${id.toString(16)} at ${peerUrls} has not finished starting, so a promotion removes it`;
+}
+
+/** Returns the `unstartedSecond` of the list that a membership was made from. */
+export function unstartedIn({ nonVoters }: StandbyCluster): Member | undefined {
+  return nonVoters?.find(({ isLearner }) => !isLearner);
 }
 
 /**
@@ -61,20 +103,35 @@ export async function discoverStandby(
 
 /**
  * Fetches one member's list, without etcd-syncer's own learner. A cluster has both that learner and
- * virtual members for a moment during a switchover. No other learner can be added to a standby.
+ * virtual members for a moment during a switchover.
  */
 export async function fetchStandbyMembers(http: PeerHttp, url: string): Promise<ClusterView> {
   const { clusterId, members } = await fetchMembers(http, url);
   return { clusterId, members: members.filter(member => !isOwnLearner(member)) };
 }
 
-export function isOwnLearner({ isLearner, clientUrls }: Member): boolean {
-  return isLearner && clientUrls.length === 0;
+/** An etcd server publishes its name together with client URLs. Until then, only the URL tells. */
+export function isOwnLearner(member: Member): boolean {
+  return member.isLearner && member.name !== '' && !hasPublished(member);
 }
 
-/** Returns true if a member has the name of a virtual member. */
-export function isVirtual({ name }: Pick<Member, 'name'>): boolean {
-  return VIRTUAL_NAME.test(name);
+/** Returns true if a member has the name or the ID of a virtual member. */
+export function isVirtual({ id = 0n, name }: Pick<Member, 'name'> & Partial<Member>): boolean {
+  return VIRTUAL_NAME.test(name) || isAddedVirtual({ id });
+}
+
+export function isAddedVirtual({ id }: Pick<Member, 'id'>): boolean {
+  return id >> ADDED_ID_BITS === ADDED_ID_PREFIX;
+}
+
+export function newAddedVirtual(source: bigint, url: string): Member {
+  const id = (ADDED_ID_PREFIX << ADDED_ID_BITS) | BigInt(randomBytes(3).readUIntBE(0, 3));
+  return { id, name: addedName(source, id), peerUrls: [url], clientUrls: [], isLearner: false };
+}
+
+/** A position could repeat a name, because members that were seeded earlier list other positions. */
+function addedName(source: bigint, id: bigint): string {
+  return virtualName(source, Number(id % (1n << ADDED_ID_BITS)));
 }
 
 export function virtualName(source: bigint, position: number): string {
@@ -96,13 +153,16 @@ export function classifyMembers(
   // Once the standby is seeded, identify the virtual members by name: real members may have been
   // replaced since.
   const hasVirtualNames = members.some(isVirtual);
-  const isReal = ({ name, peerUrls }: Member): boolean =>
-    hasVirtualNames ? !VIRTUAL_NAME.test(name) : peerUrls.some(url => peers.includes(url));
-  const real = members.filter(isReal);
-  const [leader, ...others] = members.filter(member => !isReal(member));
+  const isReal = (member: Member): boolean =>
+    hasVirtualNames ? !isVirtual(member) : member.peerUrls.some(url => peers.includes(url));
+  const unstarted = unstartedSecond(members);
+  const nonVoters = members.filter(member => member.isLearner || member === unstarted);
+  const voters = members.filter(member => !nonVoters.includes(member));
+  const real = voters.filter(isReal);
+  const [leader, ...others] = voters.filter(member => !isReal(member));
   const missing = hasVirtualNames
     ? undefined
-    : peers.find(url => !real.some(({ peerUrls }) => peerUrls.includes(url)));
+    : peers.find(url => !members.some(({ peerUrls }) => peerUrls.includes(url)));
   if (missing !== undefined)
     throw membershipError(`no member has the peer URL ${missing} from --standby-peers`);
   if (leader === undefined && hasEndedReplication) {
@@ -120,14 +180,14 @@ export function classifyMembers(
   if (started !== undefined) {
     throw membershipError(`${started.name} is a real member, but is missing from --standby-peers`);
   }
-  if (members.some(({ isLearner }) => isLearner))
+  if (!hasVirtualNames && nonVoters.some(({ name }) => name !== ''))
     throw membershipError('one of its members is a learner');
   const [other] = followedSources(virtual.map(({ name }) => name));
   if (other !== undefined && source !== undefined && other !== source.toString(16)) {
     const text = `the standby holds the data of cluster ${other}, but the source is cluster ${source.toString(16)}`;
     throw new SyncerError('STANDBY_OTHER_SOURCE', text);
   }
-  return { clusterId, real, virtual };
+  return { clusterId, real, ...(nonVoters.length > 0 && { nonVoters }), virtual };
 }
 
 /** Extracts the source cluster IDs, in hex, from the names of a standby's members. */
@@ -163,23 +223,26 @@ export function requireDistinctIdSuffixes(
   { real }: StandbyCluster,
   source: readonly Member[],
 ): void {
-  const low = (id: bigint): bigint => BigInt.asUintN(16, id);
-  const found = real.find(({ id }) => source.some(other => low(other.id) === low(id)));
+  const found = real.find(({ id }) => sharesIdSuffix(id, source));
   if (found === undefined) return;
   const text = `--forward-writes: the ID of ${found.name} has the same low 16 bits as the ID of a source member; recreate the standby with a different --initial-cluster-token`;
   throw membershipError(text);
+}
+
+export function sharesIdSuffix(id: bigint, others: readonly Member[]): boolean {
+  return others.some(other => BigInt.asUintN(16, other.id) === BigInt.asUintN(16, id));
 }
 
 /**
  * Returns the member list to store in the standby's snapshots, with the virtual members named after
  * the source.
  */
-export function snapshotMembers(
-  { real, virtual }: StandbyCluster,
-  source: bigint,
-): readonly Member[] {
-  const named = virtual.map((member, i) => ({ ...member, name: virtualName(source, i) }));
-  return [...real, ...named];
+export function snapshotMembers(cluster: StandbyCluster, source: bigint): readonly Member[] {
+  const named = cluster.virtual.map((member, i) => ({
+    ...member,
+    name: isAddedVirtual(member) ? addedName(source, member.id) : virtualName(source, i),
+  }));
+  return [...serversOf(cluster), ...named];
 }
 
 /** Formats members as the value of etcd's --initial-cluster. */
@@ -198,14 +261,29 @@ export function byAgreement<View extends Pick<ClusterView, 'members'>>(
   return views.toSorted((a, b) => count(b) - count(a));
 }
 
-/** Returns true if both lists have the same member IDs and peer URLs. */
+/** Returns true if both lists have the same member IDs, learners and peer URLs. */
 export function hasSameMembers(some: readonly Member[], others: readonly Member[]): boolean {
   const text = (members: readonly Member[]): string =>
     members
-      .map(({ id, peerUrls }) => `${id} ${peerUrls.toSorted().join(' ')}`)
+      .map(({ id, isLearner, peerUrls }) => `${id} ${isLearner} ${peerUrls.toSorted().join(' ')}`)
       .toSorted()
       .join('\n');
   return text(some) === text(others);
+}
+
+export function isSameMembership(one: StandbyCluster, other: StandbyCluster): boolean {
+  return hasSameMembers(membersOf(one), membersOf(other)) && hasSameMembers(one.real, other.real);
+}
+
+/** True if open connections can be kept: the leader is still listed, and no member has moved. */
+export function keepsConnections(current: StandbyCluster, next: StandbyCluster): boolean {
+  const hasMoved = ({ id, peerUrls }: Member): boolean =>
+    membersOf(next).some(each => each.id === id && each.peerUrls.join() !== peerUrls.join());
+  return (
+    next.clusterId === current.clusterId &&
+    next.virtual.some(({ id }) => id === current.virtual[0].id) &&
+    !membersOf(current).some(hasMoved)
+  );
 }
 
 function membershipError(text: string): SyncerError {

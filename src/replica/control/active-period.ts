@@ -62,9 +62,7 @@ export class ActivePeriod {
     const session = this.#session;
     const term = this.#term;
     if (session === undefined) return { term, isImpaired: false };
-    const { members } = session.node.leader;
-    const connected = members.filter(({ state }) => state !== 'away');
-    const isCutOff = this.#hasLed && connected.length <= members.length / 2;
+    const isCutOff = this.#hasLed && !session.node.leader.hasQuorum;
     return { term, isImpaired: session.isSourceLost || isCutOff };
   }
 

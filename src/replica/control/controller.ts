@@ -354,7 +354,7 @@ export class Controller implements OperationHost {
     return role;
   }
 
-  /** Returns when the role has ended, or the standby's membership has changed. */
+  /** Returns when the role has ended, or a membership change needs a new session. */
   async #runSession(direction: Direction, role: LeadingRole, start: SessionStart): Promise<void> {
     const { context, promoter, purpose } = direction;
     const { promotions } = context;

@@ -15,7 +15,7 @@ import { activeAmong, campaignDelayMs, type InstanceInfo } from '../cluster/inst
 import { isBeingPromoted, isUnmarked, promotedElsewhere } from '../cluster/promotion-mark.ts';
 import {
   discoverStandby,
-  hasSameMembers,
+  isSameMembership,
   type StandbyCluster,
 } from '../cluster/standby-cluster.ts';
 import {
@@ -114,6 +114,10 @@ export class PassivePeriod {
     return required(this.#outcome, "the passive period's outcome");
   }
 
+  get #cluster(): StandbyCluster {
+    return this.#options.takeover?.cluster ?? this.#options.cluster;
+  }
+
   #decide(nowMs: number): void {
     const { takeover, promoter, others, state } = this.#options;
     const active = activeAmong(others());
@@ -165,7 +169,7 @@ export class PassivePeriod {
       await follower.follow(url, signal, {
         standbyId: cluster.clusterId,
         onFiles: () => this.#readFiles(),
-        mayDropPromotion: () => isUnmarked(http, cluster),
+        mayDropPromotion: () => isUnmarked(http, this.#cluster),
       });
     } catch (thrown) {
       if (thrown === signal.reason) return;
@@ -209,14 +213,16 @@ export class PassivePeriod {
 
   /** Never rejects. */
   async #checkMembership(): Promise<void> {
-    const { http, sourceId, cluster, state } = this.#options;
+    const { http, sourceId, takeover, state } = this.#options;
     if (isSwitching(state())) return;
     try {
       const found = await discoverStandby(http, this.#context.config.standbyPeers, sourceId, true);
-      const isSame =
-        hasSameMembers([...found.real, ...found.virtual], [...cluster.real, ...cluster.virtual]) &&
-        isBeingPromoted(found) === isBeingPromoted(cluster);
-      if (!isSame) this.#finish({ kind: 'members-changed' });
+      const cluster = this.#cluster;
+      const isPromoting = isBeingPromoted(found);
+      const isSame = isSameMembership(found, cluster) && isPromoting === isBeingPromoted(cluster);
+      if (isSame || this.#signal.aborted) return;
+      if (isPromoting || isBeingPromoted(cluster) || !takeover?.follow(found))
+        this.#finish({ kind: 'members-changed' });
     } catch (thrown) {
       const error = toSyncerError(thrown);
       if (error.code === 'STANDBY_REMOVED') this.#finish({ kind: 'members-changed' });

@@ -71,7 +71,9 @@ export class SingleInstance implements Instance {
     const learner = required(this.#learner, 'the learner');
     const signal = this.#offline ? AbortSignal.any([stopping, this.#offline.signal]) : stopping;
     try {
-      await runSession({ learner, cluster: this.#cluster, signal });
+      await runSession({ learner, cluster: this.#cluster, signal }).finally(() => {
+        this.#cluster = this.#parts.opened()?.session.cluster ?? this.#cluster;
+      });
     } catch (error) {
       const { code } = toSyncerError(error);
       if (code === 'STANDBY_LED' || code === 'STANDBY_REMOVED') return await this.#awaitPromotion();

@@ -30,7 +30,7 @@ export type CampaignRequest = Partial<Message> & Pick<Message, 'type'>;
  * their votes in a higher term (see terms.ts).
  */
 export class Election {
-  readonly #size: number;
+  #size: number;
   readonly #memberTerms = new Map<bigint, number>();
   readonly #votes = new Map<bigint, boolean>();
   /** The term of the current campaign; undefined if none is running. */
@@ -62,6 +62,12 @@ export class Election {
 
   isMajority(count: number): boolean {
     return count > this.#size / 2;
+  }
+
+  /** Ends any campaign, whose votes may be from former members. */
+  resize(size: number): void {
+    this.#size = size;
+    this.end();
   }
 
   recordTerm(from: bigint, term: number): void {

@@ -49,7 +49,7 @@ export interface FollowersOptions {
  */
 export class Followers {
   readonly #options: FollowersOptions;
-  readonly #members: ReadonlyMap<bigint, Progress>;
+  #members: ReadonlyMap<bigint, Progress>;
   #commit = 0;
 
   constructor(options: FollowersOptions) {
@@ -57,13 +57,22 @@ export class Followers {
     this.#members = new Map(options.members.map(id => [id, new Progress(id)]));
   }
 
-  /** The highest index that a majority of the real members has stored. */
+  /** The highest index that a majority of the voters has stored. */
   get commit(): number {
     return this.#commit;
   }
 
   get all(): readonly Progress[] {
     return [...this.#members.values()];
+  }
+
+  get voters(): readonly Progress[] {
+    return this.all.filter(({ isVoter }) => isVoter);
+  }
+
+  /** True if a majority of the voters is connected. */
+  get hasQuorum(): boolean {
+    return this.#isMajority(({ state }) => state !== 'away');
   }
 
   get connected(): readonly Progress[] {
@@ -75,8 +84,7 @@ export class Followers {
    * clients.
    */
   get isWaitingForSnapshots(): boolean {
-    const waiting = this.all.filter(({ state }) => state === 'behind' || state === 'installing');
-    return 2 * waiting.length >= this.#members.size;
+    return !this.#isMajority(({ state }) => state !== 'behind' && state !== 'installing');
   }
 
   /** True if every connected member is following. */
@@ -86,9 +94,7 @@ export class Followers {
 
   /** True if a majority is connected, and every connected member has reported its last index. */
   get areLastIndexesKnown(): boolean {
-    const { connected } = this;
-    const isMajority = 2 * connected.length > this.#members.size;
-    return isMajority && connected.every(({ lastIndex }) => lastIndex !== undefined);
+    return this.hasQuorum && this.connected.every(({ lastIndex }) => lastIndex !== undefined);
   }
 
   /** The highest standby index that all following members have, and a majority too. */
@@ -99,6 +105,13 @@ export class Followers {
 
   get(id: bigint): Progress | undefined {
     return this.#members.get(id);
+  }
+
+  /** The members that stay keep their progress. */
+  setMembers(voters: readonly bigint[], nonVoters: readonly bigint[]): void {
+    const ids = [...voters, ...nonVoters];
+    this.#members = new Map(ids.map(id => [id, this.get(id) ?? new Progress(id)]));
+    for (const member of this.all) member.isVoter = voters.includes(member.id);
   }
 
   /**
@@ -239,7 +252,7 @@ export class Followers {
       if (logMap !== undefined) this.#handleMismatch(member, logMap, response);
     } else if (!reject && index === member.probe) {
       member.becomeFollowing(index);
-      this.#maybeCommit();
+      this.maybeCommit();
     } else if (!reject && index > member.probe && index <= this.#options.log().lastIndex) {
       // A member answers a probe below its commit index with that index, so it would never match.
       this.#startProbe(member, index);
@@ -267,7 +280,7 @@ export class Followers {
   #handleAppendResponse(member: Progress, { reject, index, rejectHint }: Message): void {
     if (!reject) {
       member.acknowledged(Math.min(index, member.next - 1));
-      this.#maybeCommit();
+      this.maybeCommit();
     } else if (index > member.match) {
       // Entries were lost in transit.
       this.#startProbe(member, Math.max(member.match, Math.min(rejectHint, index - 1)));
@@ -277,9 +290,9 @@ export class Followers {
   /**
    * Advances the commit index to the highest entry that a majority has, and notifies the members.
    */
-  #maybeCommit(): void {
+  maybeCommit(): void {
     const { leadershipStart, lastIndex } = this.#options.log();
-    const matches = this.all.map(({ match }) => match).sort((a, b) => b - a);
+    const matches = this.voters.map(({ match }) => match).sort((a, b) => b - a);
     const index = matches[Math.floor(matches.length / 2)] ?? 0;
     if (index <= this.#commit || index < leadershipStart) return;
     this.#commit = index;
@@ -288,6 +301,11 @@ export class Followers {
       if (member.state !== 'following' || member.next <= lastIndex) continue;
       this.#options.send(this.#emptyAppend(member, member.next - 1));
     }
+  }
+
+  #isMajority(counts: (voter: Progress) => boolean): boolean {
+    const { voters } = this;
+    return 2 * voters.filter(counts).length > voters.length;
   }
 
   #send(member: Progress, fields: Partial<Message> & Pick<Message, 'type'>): void {

@@ -102,6 +102,7 @@ export class Leader {
       send: message => void this.#messages.push(message),
       onUnknownHistory: member => this.#discardLog(member),
     });
+    this.#followers.setMembers(members, options.nonVoters ?? []);
   }
 
   get isLeading(): boolean {
@@ -184,6 +185,25 @@ export class Leader {
     return this.#followers.all;
   }
 
+  get voters(): readonly MemberView[] {
+    return this.#followers.voters;
+  }
+
+  /** True if a majority of the voters is connected. */
+  get hasQuorum(): boolean {
+    return this.#followers.hasQuorum;
+  }
+
+  /** The index of the last membership change in the log; 0 if it has none. */
+  get lastChangeIndex(): number {
+    return this.#logMap?.lastChangeIndex ?? 0;
+  }
+
+  /** Returns the index of an entry that was passed to `add`; undefined until it is in the log. */
+  indexOf(data: Uint8Array): number | undefined {
+    return this.#logMap?.indexOf(data);
+  }
+
   isFollowing(id: bigint): boolean {
     return this.#isLeading && this.#followers.get(id)?.state === 'following';
   }
@@ -261,6 +281,17 @@ export class Leader {
   /** The last source entry that every connected member has; 0 if any of them is not following. */
   get confirmedByAll(): number {
     return this.#followers.doAllFollow ? this.sourceAt(this.#followers.minMatch) : 0;
+  }
+
+  /**
+   * Call this once a membership change is committed, and before the next one is added. Successive
+   * sets of voters then differ by one member, so that their majorities overlap.
+   */
+  setMembers(voters: readonly bigint[], nonVoters: readonly bigint[]): LeaderReady {
+    this.#followers.setMembers(voters, nonVoters);
+    this.#candidate.election.resize(voters.length);
+    if (this.#isLeading) this.#followers.maybeCommit();
+    return this.#ready();
   }
 
   /** Call this when a member has opened both of its streams. */
@@ -477,7 +508,9 @@ export class Leader {
   step(received: Message): LeaderReady {
     const member = this.#followers.get(received.from);
     const isForLeader = received.to === this.#options.id && member !== undefined;
-    if (isForLeader && member.state !== 'away' && this.#admitTerm(received)) {
+    // Only voters take part in an election.
+    const isHeard = isForLeader && (member.isVoter || this.#isLeading);
+    if (isHeard && member.state !== 'away' && this.#admitTerm(received)) {
       if (received.type === MessageType.VoteResp) this.#handleVote(received);
       else if (this.#isLeading || this.isRenewing) this.#dispatch(member, received);
     }
@@ -523,7 +556,7 @@ export class Leader {
   #campaign(nowMs: number): void {
     const { election, hasWithdrawn } = this.#candidate;
     if (hasWithdrawn) return;
-    const connected = this.#followers.connected.map(({ id }) => id);
+    const connected = this.voters.filter(({ state }) => state !== 'away').map(({ id }) => id);
     const log = this.#logMap && { index: this.lastIndex, logTerm: this.#logMap.lastTerm };
     const isForced = this.isRenewing || this.#options.holdsTakeover?.() === true;
     for (const [to, request] of this.#candidate.dueRequests(nowMs, connected, log, isForced)) {

@@ -56,6 +56,8 @@ export type Run =
  * this map.
  */
 export class LogMap {
+  /** The index of the last membership change; 0 if no span has one. */
+  readonly lastChangeIndex: number;
   /** The position just before the first span. Entries up to here exist only in snapshots. */
   #base: Position;
   /** In ascending order, and never empty. */
@@ -64,6 +66,8 @@ export class LogMap {
   constructor({ base, spans }: LogMapRecord) {
     this.#base = base;
     this.#spans = [...spans];
+    const changes = spans.findLast(({ type }) => type === EntryType.ConfChange);
+    this.lastChangeIndex = changes === undefined ? 0 : changes.first + changes.own.length - 1;
   }
 
   /**
@@ -129,6 +133,12 @@ export class LogMap {
   spansAfter(index: number): readonly Span[] {
     const at = this.#spans.findLastIndex(({ first, own }) => first + own.length - 1 <= index);
     return this.#spans.slice(at + 1);
+  }
+
+  /** Returns the index of the injected entry that is this very array. */
+  indexOf(data: Uint8Array): number | undefined {
+    const span = this.#spans.findLast(({ own }) => own.includes(data));
+    return span && span.first + span.own.indexOf(data);
   }
 
   /** Returns a copy with `span` appended. */

@@ -30,7 +30,9 @@ export class PendingReads {
     const known = this.#reads.filter(({ source }) => source <= lastMapped);
     this.#reads = this.#reads.filter(({ source }) => source > lastMapped);
     return known.map(({ member: to, context, source }) => {
-      const { index } = logMap.positionOf(source) ?? logMap.base;
+      const position = logMap.positionOf(source) ?? logMap.base;
+      // A member list is read linearizably too.
+      const index = Math.max(position.index, logMap.lastChangeIndex);
       const entries = [{ type: EntryType.Normal, term: 0, index: 0, data: context }];
       return raftMessage({ type: MessageType.ReadIndexResp, from, to, term, index, entries });
     });

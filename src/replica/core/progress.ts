@@ -20,6 +20,8 @@ export type ProgressState = 'away' | 'greeting' | 'probing' | 'following' | 'beh
  */
 export class Progress {
   readonly id: bigint;
+  /** False for a member that receives the log, but is part of no quorum. */
+  isVoter = true;
   state: ProgressState = 'away';
   /** Incremented for each connection and each snapshot. */
   session = 0;

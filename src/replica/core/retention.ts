@@ -16,10 +16,17 @@ export interface LogUsage {
   readonly disk: { readonly limitBytes: number; readonly isShort: boolean };
 }
 
+interface MemberNeeds {
+  readonly state: ProgressState;
+  readonly index: number;
+}
+
 /** All indexes are the source's. */
 export interface Needs {
   /** `index` is the last entry that the member has. It is valid only while the member follows. */
-  readonly members: readonly { readonly state: ProgressState; readonly index: number }[];
+  readonly members: readonly MemberNeeds[];
+  /** Likewise for the members that are part of no majority. */
+  readonly nonVoters?: readonly MemberNeeds[];
   /** A majority needs no entry up to here, even if its members have disconnected since. */
   readonly majorityIndex: number;
   /** A member that waits for a snapshot gets one that includes at least this entry. */
@@ -34,10 +41,10 @@ export function pressureOn({ sizeBytes, disk }: LogUsage, maxBytes: number): Pre
 
 /** Returns the last entry that may be discarded. */
 export function lastUnneeded(
-  { members, majorityIndex, snapshotIndex }: Needs,
+  { members, nonVoters = [], majorityIndex, snapshotIndex }: Needs,
   pressure: Pressure,
 ): number {
-  const unneededBy = ({ state, index }: Needs['members'][number]): number => {
+  const unneededBy = ({ state, index }: MemberNeeds): number => {
     if (state === 'following') return index;
     return state === 'behind' || state === 'installing' ? snapshotIndex : 0;
   };
@@ -45,6 +52,8 @@ export function lastUnneeded(
   const byMajority = Math.max(majorityIndex, descending[Math.floor(members.length / 2)] ?? 0);
   // A full log would stall all members, so one that hangs is left behind and reseeded later.
   if (pressure === 'critical') return byMajority;
-  const served = members.filter(({ state }) => pressure === 'low' || state !== 'away');
+  const served = [...members, ...nonVoters].filter(
+    ({ state }) => pressure === 'low' || state !== 'away',
+  );
   return Math.min(byMajority, ...served.map(unneededBy));
 }

@@ -12,8 +12,10 @@ import type { PromotionRecord } from './promotion-state.ts';
 export interface LeaderOptions {
   /** The virtual member that acts as the leader. */
   readonly id: bigint;
-  /** The real members. Only they vote and count towards the commit index. */
+  /** The real members that vote and count towards the commit index, until `setMembers`. */
   readonly members: readonly bigint[];
+  /** Further real members, which only receive the log. */
+  readonly nonVoters?: readonly bigint[];
   readonly record: LeaderRecord | undefined;
   readonly claim?: Claim | undefined;
   /** Returns true while the members follow this instance's `Takeover`, which they may abandon. */
@@ -98,4 +100,6 @@ export interface Batch {
   readonly run: Run;
 }
 
-export type MemberView = Readonly<Pick<Progress, 'id' | 'state' | 'match' | 'next' | 'committed'>>;
+export type MemberView = Readonly<
+  Pick<Progress, 'id' | 'isVoter' | 'state' | 'match' | 'next' | 'committed'>
+>;

@@ -2,11 +2,10 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { LearnerUrls } from '../../storage/data-dir/learner-urls.ts';
-import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
-import { INSTANCE_INFO, INSTANCE_PATH, type InstanceInfo } from '../cluster/instance-info.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { fetchInstance, type InstanceInfo } from '../cluster/instance-info.ts';
 
-const TIMEOUT_MS = 1_000;
-/** An instance closes its ports for a moment whenever the standby's members change. */
+/** An instance closes its ports for a moment whenever a member's URL changes. */
 const LOST_MS = 10_000;
 
 interface InstanceFinderOptions {
@@ -71,17 +70,4 @@ export class InstanceFinder {
     const latest = urls.map(url => [url, this.#found.get(url)?.learnerUrls ?? known[url] ?? []]);
     await file.writeIfChanged(Object.fromEntries(latest));
   }
-}
-
-/** Asks the instance at a virtual member's peer URL about itself. */
-export async function fetchInstance(
-  http: PeerHttp,
-  url: string,
-  clusterId: bigint,
-  signal: AbortSignal,
-): Promise<InstanceInfo> {
-  const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
-  const timeout = { limitMs: TIMEOUT_MS, signal };
-  const { body } = await http.get(peerUrl(url, INSTANCE_PATH), headers, undefined, timeout);
-  return INSTANCE_INFO.parse(JSON.parse(body.toString('utf8')));
 }

@@ -1,7 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { RunContext } from '../../config/context.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
-import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import { ledBy } from '../cluster/own-members.ts';
+import { keepsConnections, type StandbyCluster } from '../cluster/standby-cluster.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { Takeover } from '../core/takeover.ts';
 import { MemberLink } from '../peer/member-link.ts';
@@ -18,21 +19,19 @@ type Options = Omit<StandbyConnectionOptions, 'intercept'>;
  */
 export class TakeoverLink {
   readonly connection: StandbyConnection;
-  readonly #options: Options;
   #takeover: Takeover | undefined;
   #timer: NodeJS.Timeout | undefined;
   /** Client requests that the members sent before the session led; undefined once it does. */
   #held: HeldRequests<Message> | undefined = new HeldRequests();
 
   constructor(context: RunContext, options: Options) {
-    this.#options = options;
     const intercept = (message: Message): void => this.#receive(message);
     this.connection = new StandbyConnection(context, { ...options, intercept });
   }
 
   /** The standby's membership, with this instance's virtual member first. */
   get cluster(): StandbyCluster {
-    return this.#options.cluster;
+    return this.connection.link.cluster;
   }
 
   /** See `Takeover.isHeld`. */
@@ -54,11 +53,19 @@ export class TakeoverLink {
     return this.#takeover?.term ?? 0;
   }
 
+  /** Follows a membership change. Returns false if that needs a new link. */
+  follow(next: StandbyCluster): boolean {
+    if (!keepsConnections(this.cluster, next)) return false;
+    this.withdraw();
+    this.connection.link.setCluster(ledBy(next, this.cluster.virtual[0]));
+    return true;
+  }
+
   /** Starts a campaign, unless one is running. */
   campaign(): void {
     if (this.#takeover?.isSuperseded === false) return;
     this.withdraw();
-    const { real, virtual } = this.#options.cluster;
+    const { real, virtual } = this.cluster;
     const members = real.map(({ id }) => id);
     const takeover = new Takeover({ id: virtual[0].id, members, random: Math.random });
     this.#takeover = takeover;

@@ -253,9 +253,14 @@ export function configuredUrls(config: Context['config'], side: Side): readonly 
     : [...config.standbyPeers, ...config.destEndpoints];
 }
 
-/** Until a standby is seeded, its virtual members look like servers that have not started. */
+/**
+ * Until a standby is seeded, its virtual members look like servers that have not started. A member
+ * without a name may have a mistyped URL, which could lead to another cluster.
+ */
 function serversOf({ members }: ClusterView, asked: readonly string[]): readonly Member[] {
   const isServer = (member: Member): boolean =>
-    members.some(isVirtual) || hasPublished(member) || asked.some(url => isListed([member], url));
+    (members.some(isVirtual) && member.name !== '') ||
+    hasPublished(member) ||
+    asked.some(url => isListed([member], url));
   return members.filter(member => !(member.isLearner || isVirtual(member)) && isServer(member));
 }

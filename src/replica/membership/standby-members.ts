@@ -1,22 +1,33 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { RunContext } from '../../config/context.ts';
+import { advertiseUrls } from '../../config/own-urls.ts';
 import { areEncodable, encodeMemberAttrSet } from '../../etcd/wire/member-attributes.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';
-import { standbyOnlyMarkIn } from '../cluster/promotion-mark.ts';
+import { isOwn, ledBy } from '../cluster/own-members.ts';
+import { hasPromotionMark, standbyOnlyMarkIn } from '../cluster/promotion-mark.ts';
 import {
+  byAgreement,
   classifyMembers,
   hasSameMembers,
   initialCluster,
   isOwnLearner,
+  isSameMembership,
+  keepsConnections,
+  membersOf,
   requireMajority,
   type StandbyCluster,
+  serversOf,
   snapshotMembers,
+  unstartedIn,
+  unstartedSecond,
 } from '../cluster/standby-cluster.ts';
 import type { Problem } from '../core/readiness.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
 import { isListed, knownClustersFile } from '../records/known-clusters.ts';
 
 /** Intervals between polls: normally, and while anything is changing or wrong. */
@@ -27,11 +38,21 @@ export const CONFIRM_MS = 3_000;
 
 export interface StandbyMembersOptions {
   readonly http: PeerHttp;
+  /** The membership at the start of the session. */
   readonly cluster: StandbyCluster;
   readonly source: bigint;
   /** Members that do not follow the leader's log may have a stale list. */
   readonly isFollowing: (member: bigint) => boolean;
   readonly isConnected: (member: bigint) => boolean;
+  /** See `Leader.lastChangeIndex`. */
+  readonly lastChangeIndex: () => number;
+  /** True if a following member should be able to serve a linearizable read. */
+  readonly servesReads: () => boolean;
+  readonly hasEndedReplication: () => boolean;
+  /** Called when `cluster` has other members or voters. */
+  readonly onChanged: () => void;
+  /** Called with a membership that needs a new session. */
+  readonly onReplaced: (next: StandbyCluster) => void;
   /** Appends an entry to the standby's log. */
   readonly inject: (data: Uint8Array) => void;
   /** Appends the removal of a learner. The members ignore it if they do not list that learner. */
@@ -43,12 +64,12 @@ export interface StandbyMembersOptions {
 /** The list that one real member serves. */
 interface MemberView extends ClusterView {
   readonly at: Member;
-  /** Left by a forced switchover, whose claim would have removed it. It is not in `members`. */
+  /** etcd-syncer's own, which a forced switchover has left. It is not in `members`. */
   readonly learner: Member | undefined;
 }
 
 /**
- * Compares a session's membership with the lists that the standby's members serve. It detects a
+ * Keeps a session's membership equal to the lists that the standby's members serve. It detects a
  * membership change and a standby that was created again, keeps the members' names and client
  * URLs intact, and removes the learner from a former source.
  */
@@ -57,7 +78,11 @@ export class StandbyMembers {
   readonly #options: StandbyMembersOptions;
   /** Since when each irregularity has been seen in every poll. */
   #sinceMs = new Map<string, number>();
-  #real: readonly Member[];
+  readonly #confirmations = new SerialQueue();
+  #cluster: StandbyCluster;
+  #serverIds: readonly bigint[];
+  /** `#cluster` includes the membership changes up to this index. */
+  #confirmedIndex = 0;
   #problems: readonly Problem[] = [];
   #dueMs = 0;
   #isPolling = false;
@@ -65,7 +90,22 @@ export class StandbyMembers {
   constructor(context: RunContext, options: StandbyMembersOptions) {
     this.#context = context;
     this.#options = options;
-    this.#real = options.cluster.real;
+    this.#cluster = options.cluster;
+    this.#serverIds = serversOf(options.cluster).map(({ id }) => id);
+  }
+
+  get cluster(): StandbyCluster {
+    return this.#cluster;
+  }
+
+  /** Includes the servers that have left during the session, whose requests may still be in a log. */
+  get serverIds(): readonly bigint[] {
+    return this.#serverIds;
+  }
+
+  /** True if the log has a membership change that `cluster` may lack. */
+  get isOutdated(): boolean {
+    return this.#options.lastChangeIndex() > this.#confirmedIndex;
   }
 
   get problems(): readonly Problem[] {
@@ -77,69 +117,117 @@ export class StandbyMembers {
     return initialCluster(this.#named);
   }
 
-  /** Returns the list to store in a snapshot, with current attributes. Never rejects. */
+  /** Returns the list to store in a snapshot, whose position must have been chosen already. */
   async forSnapshot(): Promise<readonly Member[]> {
+    if (this.isOutdated && this.#options.servesReads()) await this.confirm();
     await this.refresh();
     return this.#named;
   }
 
   /** Reads the connected members' lists now. Never rejects. */
   async refresh(): Promise<void> {
-    await this.#read(this.#real.filter(({ id }) => this.#options.isConnected(id)));
+    await this.#read(this.#cluster.real.filter(({ id }) => this.#options.isConnected(id)));
   }
 
   /**
-   * Call this every FAST_POLL_MS. Returns the new membership, if there is one. Never rejects.
-   *
-   * @param isChanging true if a membership change has just been proposed
+   * Updates `cluster` from a member that has applied every membership change in the log. Throws
+   * STANDBY_UNREACHABLE if there is none.
    */
-  async poll(isChanging: boolean): Promise<StandbyCluster | undefined> {
-    const { isFollowing } = this.#options;
-    const following = this.#real.filter(({ id }) => isFollowing(id));
-    const isSteady = !isChanging && following.length === this.#real.length;
-    if (this.#isPolling || (isSteady && performance.now() < this.#dueMs)) return undefined;
+  confirm(): Promise<void> {
+    const { http, lastChangeIndex } = this.#options;
+    const ports = new PeerPorts(http, this.#cluster.clusterId, this.#context.logger);
+    return this.#confirmations.run(async () => {
+      const index = lastChangeIndex();
+      const reads = this.#following.map(at => ports.awaitApplied(at).then(() => this.#viewAt(at)));
+      const view = await Promise.any(reads).catch(({ errors }: AggregateError) => {
+        const reason = errors.map(errorText).join('; ') || 'no member is in sync';
+        throw new SyncerError('STANDBY_UNREACHABLE', `could not read the member list: ${reason}`);
+      });
+      this.#follow(view);
+      this.#confirmedIndex = index;
+    });
+  }
+
+  /**
+   * Like `confirm`, for a promotion, which may have no source to serve linearizable reads. A list with
+   * its mark has every earlier change. Returns false if no member lists the mark yet.
+   */
+  async confirmByMark(): Promise<boolean> {
+    const reads = this.#following.map(async at => {
+      const view = await this.#viewAt(at);
+      if (!hasPromotionMark(view.members)) throw new Error('the mark is not applied yet');
+      return view;
+    });
+    const view = await Promise.any(reads).catch(() => undefined);
+    if (view === undefined) return false;
+    const next = this.#classify(view);
+    // An earlier process may have removed virtual members, which is not durable yet.
+    const { virtual } = this.#cluster;
+    const added = next.virtual.filter(({ id }) => !virtual.some(known => known.id === id));
+    this.#update({ ...next, virtual: [...virtual, ...added] });
+    return true;
+  }
+
+  /** Call this every FAST_POLL_MS. Never rejects. */
+  async poll(): Promise<void> {
+    const { isFollowing, servesReads } = this.#options;
+    const { real, nonVoters = [] } = this.#cluster;
+    const isSteady =
+      !this.isOutdated && nonVoters.length === 0 && real.every(({ id }) => isFollowing(id));
+    if (this.#isPolling || (isSteady && performance.now() < this.#dueMs)) return;
     this.#isPolling = true;
     try {
-      // A change often removes a dead member, whose timeout must not delay it.
-      const views = await this.#read(isChanging ? following : this.#real);
-      const next = await this.#review(views, following);
+      if (this.isOutdated && servesReads()) await this.confirm();
+      const following = this.#following;
+      await this.#review(await this.#read(this.#cluster.real), following);
       this.#dueMs = isSteady && this.#sinceMs.size === 0 ? performance.now() + POLL_MS : 0;
-      return next;
     } catch (error) {
       this.#context.logger.debug({ reason: errorText(error) }, 'could not use the member list');
-      return undefined;
     } finally {
       this.#isPolling = false;
     }
   }
 
+  get #following(): readonly Member[] {
+    return this.#cluster.real.filter(({ id }) => this.#options.isFollowing(id));
+  }
+
   get #named(): readonly Member[] {
-    const { cluster, source } = this.#options;
-    return snapshotMembers({ ...cluster, real: this.#real }, source);
+    return snapshotMembers(this.#cluster, this.#options.source);
   }
 
   /** Returns the views of the members that respond, and learns their attributes. */
   async #read(members: readonly Member[]): Promise<readonly MemberView[]> {
-    const { http, cluster } = this.#options;
-    const read = async (at: Member): Promise<MemberView> => {
-      const { clusterId, members: listed } = await fetchMembers(http, await http.urlOf(at));
-      const others = listed.filter(member => !isOwnLearner(member));
-      return { at, clusterId, members: others, learner: listed.find(isOwnLearner) };
-    };
-    const results = await Promise.allSettled(members.map(read));
+    const results = await Promise.allSettled(members.map(at => this.#viewAt(at)));
     const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
-    const same = views.filter(({ clusterId }) => clusterId === cluster.clusterId);
+    const same = views.filter(({ clusterId }) => clusterId === this.#cluster.clusterId);
     if (same.some(view => standbyOnlyMarkIn(view.members))) this.#options.onPromoting();
     const own = same.flatMap(view => view.members.filter(({ id }) => id === view.at.id));
-    this.#real = withAttributes(this.#real, [...own, ...same.flatMap(view => view.members)]);
+    this.#cluster = withServerAttributes(this.#cluster, [
+      ...own,
+      ...same.flatMap(view => view.members),
+    ]);
     return views;
   }
 
-  async #review(
-    views: readonly MemberView[],
-    following: readonly Member[],
-  ): Promise<StandbyCluster | undefined> {
-    const { cluster } = this.#options;
+  async #viewAt(at: Member): Promise<MemberView> {
+    const { http } = this.#options;
+    const { clusterId, members } = await fetchMembers(http, await http.urlOf(at));
+    const learner = await this.#findOwnLearner(members);
+    return { at, clusterId, members: members.filter(member => member !== learner), learner };
+  }
+
+  async #findOwnLearner(members: readonly Member[]): Promise<Member | undefined> {
+    const { config } = this.#context;
+    const learners = members.filter(member => member.isLearner && !hasPublished(member));
+    if (learners.length === 0) return undefined;
+    const ofOtherInstances = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
+    const urls = [...advertiseUrls(config), ...ofOtherInstances];
+    return learners.find(learner => isOwnLearner(learner) || isOwn(learner, urls));
+  }
+
+  async #review(views: readonly MemberView[], following: readonly Member[]): Promise<void> {
+    const cluster = this.#cluster;
     const [earlier, nowMs] = [this.#sinceMs, performance.now()];
     this.#sinceMs = new Map();
     const hasLasted = (what: string, { id }: Member): boolean => {
@@ -154,7 +242,9 @@ export class StandbyMembers {
     );
     const isErased = ({ id }: Member): boolean =>
       current.some(({ members }) => members.some(each => each.id === id && !hasPublished(each)));
-    const erased = this.#real.filter(member => isErased(member) && hasLasted('erased', member));
+    const erased = serversOf(cluster).filter(
+      member => isErased(member) && hasLasted('erased', member),
+    );
     const learner = current.find(view => view.learner !== undefined)?.learner;
     if (learner !== undefined && 2 * current.length > cluster.real.length)
       this.#options.removeLearner(learner.id);
@@ -163,14 +253,43 @@ export class StandbyMembers {
       ...rejecting.filter(view => this.#isIndependent(view)).map(({ at }) => independent(at)),
       ...lost.filter(follows).map(unpublished),
     ]);
-    if (2 * rejecting.length > cluster.real.length) return this.#agreedBy(rejecting);
-    const known = [...cluster.real, ...cluster.virtual];
-    const changed = current.filter(({ members }) => !hasSameMembers(members, known));
-    return changed.length === following.length ? this.#agreedBy(changed) : undefined;
+    if (2 * rejecting.length > cluster.real.length) return this.#followRecreated(rejecting);
+    const changed =
+      following.length > 0 ? this.#changedAtAll(current, following) : this.#changedAtHalf(views);
+    if (changed === undefined) return;
+    if (this.#options.servesReads()) await this.confirm();
+    else if (hasLasted('changed', changed.at)) this.#follow(changed);
+  }
+
+  /** Returns another list than the session's, if all following members serve it. */
+  #changedAtAll(
+    views: readonly MemberView[],
+    following: readonly Member[],
+  ): MemberView | undefined {
+    const changed = this.#commonChange(views);
+    return changed.length === following.length ? changed[0] : undefined;
+  }
+
+  /** A session that began with a lagging member's list may be unable to win its election. */
+  #changedAtHalf(views: readonly MemberView[]): MemberView | undefined {
+    const seeded = views.filter(
+      view => !this.#rejectsLeader(view) && view.members.some(hasPublished),
+    );
+    const changed = this.#commonChange(seeded);
+    return 2 * changed.length >= this.#cluster.real.length ? changed[0] : undefined;
+  }
+
+  /** Returns the views that have the most common list other than the session's. */
+  #commonChange(views: readonly MemberView[]): readonly MemberView[] {
+    const differs = ({ members }: MemberView): boolean =>
+      !hasSameMembers(members, membersOf(this.#cluster)) ||
+      unstartedSecond(members)?.id !== unstartedIn(this.#cluster)?.id;
+    const changed = byAgreement(views.filter(differs));
+    return changed.filter(({ members }) => hasSameMembers(members, changed[0]?.members ?? []));
   }
 
   #rejectsLeader({ clusterId, members }: ClusterView): boolean {
-    const { cluster } = this.#options;
+    const cluster = this.#cluster;
     return (
       clusterId !== cluster.clusterId || !members.some(({ id }) => id === cluster.virtual[0].id)
     );
@@ -178,7 +297,7 @@ export class StandbyMembers {
 
   /** By URL, because a member that starts from its flags derives new IDs. */
   #realIn({ members }: ClusterView): readonly Member[] {
-    const { virtual } = this.#options.cluster;
+    const { virtual } = this.#cluster;
     return members.filter(({ peerUrls }) => !peerUrls.some(url => isListed(virtual, url)));
   }
 
@@ -186,16 +305,34 @@ export class StandbyMembers {
     return 2 * this.#realIn(view).length > view.members.length;
   }
 
-  /** Returns the membership in the views, if they agree. Throws unless it is a valid standby's. */
-  #agreedBy([view, ...others]: readonly ClusterView[]): StandbyCluster | undefined {
-    if (view === undefined || others.some(({ members }) => !hasSameMembers(members, view.members)))
-      return undefined;
+  /** Follows members that were started again from their flags, if they agree on a standby's list. */
+  #followRecreated([view, ...others]: readonly ClusterView[]): void {
     // An address may have passed to the standby of another etcd-syncer.
-    if (this.#rejectsLeader(view) && this.#isIndependent(view)) return undefined;
+    if (view === undefined || this.#isIndependent(view)) return;
+    if (others.every(({ members }) => hasSameMembers(members, view.members))) this.#follow(view);
+  }
+
+  /** Throws unless the list is a valid standby's, or if this session has begun to promote it. */
+  #follow(view: ClusterView): void {
+    if (this.#options.hasEndedReplication())
+      throw new SyncerError('STANDBY_CHANGE_REFUSED', 'a promotion has ended replication');
+    const next = this.#classify(view);
+    requireMajority(next);
+    if (keepsConnections(this.#cluster, next)) this.#update(ledBy(next, this.#cluster.virtual[0]));
+    else this.#options.onReplaced(next);
+  }
+
+  #classify(view: ClusterView): StandbyCluster {
     const peers = this.#realIn(view).flatMap(({ peerUrls }) => peerUrls);
     const next = classifyMembers(view, peers, this.#options.source);
-    if (this.#rejectsLeader(view)) requireMajority(next);
-    return { ...next, real: withAttributes(next.real, this.#real) };
+    return withServerAttributes(next, serversOf(this.#cluster));
+  }
+
+  #update(next: StandbyCluster): void {
+    const hasChanged = !isSameMembership(this.#cluster, next);
+    this.#cluster = next;
+    this.#serverIds = [...new Set([...this.#serverIds, ...serversOf(next).map(({ id }) => id)])];
+    if (hasChanged) this.#options.onChanged();
   }
 
   /** Publishes attributes that some list lacks. Returns the members for which that is impossible. */
@@ -222,6 +359,15 @@ export class StandbyMembers {
         this.#context.errors.report(new SyncerError(code, text));
     this.#problems = problems;
   }
+}
+
+function withServerAttributes(cluster: StandbyCluster, sources: readonly Member[]): StandbyCluster {
+  const { real, nonVoters } = cluster;
+  return {
+    ...cluster,
+    real: withAttributes(real, sources),
+    ...(nonVoters && { nonVoters: withAttributes(nonVoters, sources) }),
+  };
 }
 
 export function independent({ id, name }: Member): Problem {

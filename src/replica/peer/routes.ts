@@ -4,6 +4,8 @@ import { errorText } from '../../base/errors/errors.ts';
 import { readBody } from '../../base/http/reply.ts';
 import { pathOf } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { encodeMemberJson } from '../../etcd/wire/conf-change.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { StreamKind } from '../../transport/types.ts';
 import { INSTANCE_PATH, type InstanceInfo } from '../cluster/instance-info.ts';
@@ -24,10 +26,19 @@ const MAX_BODY_BYTES = 64 * 1024 * 1024;
  */
 export type LeaseResponse = Uint8Array | 'not found' | undefined;
 
+/** On any other response, a member retries in a tight loop (etcd, promoteMemberHTTP). */
+const PROMOTE_ERRORS = {
+  'not found': [404, 'membership: ID not found'],
+  'not a learner': [412, 'membership: can only promote a learner member'],
+  'not ready': [412, 'etcdserver: can only promote a learner member which is in sync with leader'],
+} as const;
+
+/** The members after a learner's promotion, or why there was none. */
+export type PromoteResponse = readonly Member[] | keyof typeof PROMOTE_ERRORS;
+
 export interface VirtualMemberRoutesOptions {
   readonly clusterId: bigint;
-  /** The IDs of the virtual members. */
-  readonly virtual: ReadonlySet<bigint>;
+  readonly isVirtual: (id: bigint) => boolean;
   readonly isMember: (id: bigint) => boolean;
   /** The real members' etcd version, as served at /version; undefined until one has responded. */
   readonly version: () => { readonly server: string; readonly body: string } | undefined;
@@ -36,6 +47,8 @@ export interface VirtualMemberRoutesOptions {
    * forwarding is not allowed.
    */
   readonly forwardLeaseRequest: (path: string, requestBody: Uint8Array) => Promise<LeaseResponse>;
+  /** Never rejects. */
+  readonly promoteLearner: (id: bigint) => Promise<PromoteResponse>;
   /** Absent, or returns undefined, without --ha. */
   readonly describeInstance?: (() => InstanceInfo | undefined) | undefined;
   readonly logger: Logger;
@@ -74,20 +87,19 @@ export class VirtualMemberRoutes {
       this.#stream(request, response, kind as StreamKind, BigInt(`0x${from}`));
     } else if (path === '/raft') this.#message(request, response);
     else if (LEASE_PATHS.has(path)) void this.#leases(path, request, response);
-    else if (promoted !== undefined) this.#promote(BigInt(promoted), response);
+    else if (promoted !== undefined && request.method === 'POST')
+      void this.#promote(BigInt(promoted), response);
     else if (request.method !== 'GET') replyError(response, 405, 'Method Not Allowed');
     else if (path === INSTANCE_PATH) this.#instance(request, response);
     else this.#get(path, response);
   }
 
-  /**
-   * Rejects a request to promote a learner, since the standby has none. On any other response, a
-   * member retries in a tight loop (etcd, promoteMemberHTTP).
-   */
-  #promote(id: bigint, response: ServerResponse): void {
-    const { virtual, isMember } = this.#options;
-    if (!(virtual.has(id) || isMember(id))) replyError(response, 404, 'membership: ID not found');
-    else replyError(response, 412, 'membership: can only promote a learner member');
+  /** The member that forwards this request has checked its client's permission. */
+  async #promote(id: bigint, response: ServerResponse): Promise<void> {
+    const result = await this.#options.promoteLearner(id);
+    if (typeof result !== 'string') return replyJson(response, `[${result.map(encodeMemberJson)}]`);
+    const [status, reason] = PROMOTE_ERRORS[result];
+    replyError(response, status, reason);
   }
 
   #instance(request: IncomingMessage, response: ServerResponse): void {
@@ -117,14 +129,14 @@ export class VirtualMemberRoutes {
     kind: StreamKind,
     from: bigint,
   ): void {
-    const { virtual, isMember, version, serveMember, clusterId, onStream } = this.#options;
+    const { isVirtual, isMember, version, serveMember, clusterId, onStream } = this.#options;
     const to = request.headers['x-raft-to'];
     const target = typeof to === 'string' && ID.test(to) ? BigInt(`0x${to}`) : undefined;
     const running = version();
     if (request.method !== 'GET') replyError(response, 405, 'Method Not Allowed');
     else if (!this.#isSameCluster(request)) replyError(response, 412, 'cluster ID mismatch');
     else if (!isMember(from)) replyError(response, 404, 'error sender not found');
-    else if (target === undefined || !virtual.has(target))
+    else if (target === undefined || !isVirtual(target))
       replyError(response, 412, 'to field mismatch');
     else if (running === undefined) replyError(response, 503, 'version is not known yet');
     else {

@@ -30,6 +30,7 @@ export class StandbyConnection {
       logger,
       forwardLeaseRequest: async (path, body) =>
         await this.#session?.forwardLeaseRequest(path, body),
+      promoteLearner: async id => (await this.#session?.promoteLearner(id)) ?? 'not ready',
       events: {
         onMessage: intercept ?? (message => this.deliver(message)),
         onConnected: member => this.#session?.onConnected(member),
@@ -47,6 +48,7 @@ export class StandbyConnection {
   /** Passes all further events to a session, and tells it what has happened so far. */
   attach(session: SessionHandlers): void {
     this.#session = session;
+    this.link.scheduleRedial();
     for (const [id, { isConnected }] of this.link.links) if (isConnected) session.onConnected(id);
     if (this.#isRemoved) session.onRemoved();
   }
@@ -62,4 +64,4 @@ export class StandbyConnection {
 }
 
 type SessionHandlers = Omit<StandbyLinkEvents, 'onStranger'> &
-  Pick<StandbyLinkOptions, 'forwardLeaseRequest'>;
+  Pick<StandbyLinkOptions, 'forwardLeaseRequest' | 'promoteLearner'>;

@@ -11,13 +11,15 @@ import { ServedStream } from '../../transport/served-stream.ts';
 import { PeerServer } from '../../transport/server.ts';
 import { newTransportStats } from '../../transport/types.ts';
 import { VersionCache } from '../../transport/version-cache.ts';
-import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import { type StandbyCluster, serversOf } from '../cluster/standby-cluster.ts';
 import { MemberLink } from './member-link.ts';
 import { PostingLink } from './posting-link.ts';
 import { VirtualMemberRoutes, type VirtualMemberRoutesOptions } from './routes.ts';
 
 /** How long to wait for the first member to connect. Members dial ten times per second. */
 const FIRST_DIAL_TIMEOUT_MS = 10_000;
+/** A member notices a closed stream with its third link heartbeat at the latest, after 5 s. */
+const REDIAL_AFTER_MS = 6_000;
 
 export interface StandbyLinkEvents {
   onMessage(message: Message): void;
@@ -31,7 +33,10 @@ export interface StandbyLinkEvents {
 }
 
 export interface StandbyLinkOptions
-  extends Pick<VirtualMemberRoutesOptions, 'describeInstance' | 'forwardLeaseRequest'> {
+  extends Pick<
+    VirtualMemberRoutesOptions,
+    'describeInstance' | 'forwardLeaseRequest' | 'promoteLearner'
+  > {
   readonly events: StandbyLinkEvents;
   readonly cluster: StandbyCluster;
   readonly listenUrls: readonly string[];
@@ -50,30 +55,39 @@ export interface StandbyLinkOptions
  */
 export class StandbyLink {
   readonly stats = newTransportStats();
-  readonly links: ReadonlyMap<bigint, MemberLink | PostingLink>;
   readonly versions: VersionCache;
   readonly #options: StandbyLinkOptions;
   readonly #server: PeerServer;
+  readonly #links = new Map<bigint, MemberLink | PostingLink>();
+  /** One stream from each member to each virtual member that does not lead. */
+  readonly #idleStreams = new Set<ServedStream>();
+  #redialTimer: NodeJS.Timeout | undefined;
+  #cluster: StandbyCluster;
   #isDialed = false;
+  #isStopped = false;
   #dialTimer: NodeJS.Timeout | undefined;
 
   constructor(options: StandbyLinkOptions) {
     const { cluster, http, tls, allowed, logger, events } = options;
-    const { clusterId, real, virtual } = cluster;
+    const { clusterId, virtual } = cluster;
     this.#options = options;
-    this.versions = new VersionCache(http, () => real, { onVersions: () => undefined });
-    this.links = new Map(real.map(member => [member.id, this.#createLink(member)]));
+    this.#cluster = cluster;
+    this.versions = new VersionCache(http, () => serversOf(this.#cluster), {
+      onVersions: () => undefined,
+    });
+    this.setCluster(cluster);
     const connections = new Connections();
     const [leader] = virtual;
     const routes = new VirtualMemberRoutes({
       clusterId,
-      virtual: new Set(virtual.map(({ id }) => id)),
+      isVirtual: id => this.#cluster.virtual.some(member => member.id === id),
       isMember: id => this.links.has(id),
       version: () => {
         const { serverVersion: server, body } = this.versions;
         return server === undefined || body === undefined ? undefined : { server, body };
       },
       forwardLeaseRequest: options.forwardLeaseRequest,
+      promoteLearner: options.promoteLearner,
       describeInstance: options.describeInstance,
       logger,
       serveMember: socket => connections.protect(socket),
@@ -92,13 +106,44 @@ export class StandbyLink {
         if (to === leader.id && link instanceof MemberLink) link.attach(kind, response);
         // The other virtual members exist only to form the majority. Their streams carry nothing
         // but link heartbeats.
-        else new ServedStream(kind, response, () => undefined);
+        else {
+          const stream = new ServedStream(kind, response, () => this.#idleStreams.delete(stream));
+          if (kind === 'msgapp') this.#idleStreams.add(stream);
+        }
       },
     });
     this.#server = new PeerServer(
       { tls, logger, connections, allowed, onUntrustedPeer: error => events.onStranger(error) },
       (request, response) => routes.handle(request, response),
     );
+  }
+
+  get cluster(): StandbyCluster {
+    return this.#cluster;
+  }
+
+  get links(): ReadonlyMap<bigint, MemberLink | PostingLink> {
+    return this.#links;
+  }
+
+  /**
+   * Follows a membership change for which `keepsConnections` holds. The other streams stay open,
+   * because a member refuses the next change until it has been connected to its peers for 5 s.
+   */
+  setCluster(cluster: StandbyCluster): void {
+    if (this.#isStopped) return;
+    this.#cluster = cluster;
+    const servers = serversOf(cluster);
+    for (const [id, link] of this.#links) {
+      if (servers.some(member => member.id === id)) continue;
+      this.#links.delete(id);
+      link.stop();
+    }
+    for (const member of servers.filter(({ id }) => !this.#links.has(id))) {
+      const link = this.#createLink(member);
+      this.#links.set(member.id, link);
+      if (this.#dialTimer !== undefined) link.start();
+    }
   }
 
   /**
@@ -115,13 +160,27 @@ export class StandbyLink {
     // Polls until it is stopped.
     void this.versions.run();
     for (const link of this.links.values()) link.start();
+    this.scheduleRedial();
     this.#dialTimer = setTimeout(() => {
       if (!(this.#isDialed || this.#options.isLeaderElsewhere)) this.#options.events.onNotDialed();
     }, FIRST_DIAL_TIMEOUT_MS);
   }
 
+  /**
+   * An adoption reads streams in the name of virtual members. When those close, etcd counts these
+   * members as inactive until it next dials them, and refuses changes with "unhealthy cluster".
+   */
+  scheduleRedial(): void {
+    clearTimeout(this.#redialTimer);
+    this.#redialTimer = setTimeout(() => {
+      for (const stream of this.#idleStreams) stream.end();
+    }, REDIAL_AFTER_MS).unref();
+  }
+
   async stop(): Promise<void> {
+    this.#isStopped = true;
     clearTimeout(this.#dialTimer);
+    clearTimeout(this.#redialTimer);
     this.versions.stop();
     for (const link of this.links.values()) link.stop();
     await this.#server.close();

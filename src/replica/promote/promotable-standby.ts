@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { untilAborted, withTimeout } from '../../base/util/pause.ts';
+import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -12,6 +12,7 @@ import { requestId } from '../../sources/raft/request-id.ts';
 import { peerUrl } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
 import { encodePromotionMark } from '../cluster/promotion-mark.ts';
+import { describeUnstarted, unstartedIn } from '../cluster/standby-cluster.ts';
 import type { Problem } from '../core/readiness.ts';
 import {
   clearNoSpace,
@@ -32,6 +33,7 @@ import { checkStandbyCompaction } from './standby-compaction.ts';
 import { readRevisionAfter } from './standby-revision.ts';
 
 const FAILURE_CHECK_MS = 250;
+const MARK_POLL_MS = 10;
 
 /**
  * Carries out the steps of a promotion on a running `ReplicaSession`. promotion.ts decides their
@@ -99,8 +101,7 @@ export class PromotableStandby implements Promotable {
   }
 
   get hasQuorum(): boolean {
-    const { members } = this.#session.node.leader;
-    return members.filter(({ state }) => state !== 'away').length > members.length / 2;
+    return this.#session.node.leader.hasQuorum;
   }
 
   get hasCompleteLog(): boolean {
@@ -134,7 +135,11 @@ export class PromotableStandby implements Promotable {
   }
 
   get problems(): readonly Problem[] {
-    return this.#session.readiness.problems;
+    const { readiness, cluster } = this.#session;
+    const unstarted = unstartedIn(cluster);
+    if (unstarted === undefined) return readiness.problems;
+    const text = describeUnstarted(unstarted);
+    return [...readiness.problems, { code: 'STANDBY_NOT_APPLYING', text, isBlocker: false }];
   }
 
   async proveReady(signal: AbortSignal): Promise<readonly Problem[]> {
@@ -241,7 +246,7 @@ export class PromotableStandby implements Promotable {
   }
 
   async transferLeadership(signal: AbortSignal, options?: TransferOptions): Promise<void> {
-    const { node, ended, removed, cluster, learner } = this.#session;
+    const { node, ended, removed, learner } = this.#session;
     // If the session fails, the remaining steps are abandoned. The next process resumes them from
     // the leader's record on disk.
     const running = AbortSignal.any([signal, ended]);
@@ -252,11 +257,12 @@ export class PromotableStandby implements Promotable {
       const read = (): Promise<number> =>
         retry(() => this.standbyRevision(), { logger, signal: until, what });
       await node.promotion.commitFirst(
-        () => encodePromotionMark(cluster, learner.clusterId),
+        () => encodePromotionMark(this.#session.cluster, learner.clusterId),
         until,
         options?.stragglerMs,
       );
       this.#hasMarked = true;
+      await this.#settleMembers(until);
       await node.promotion.skipRevisions(
         read,
         (revision, count) => this.#skipRevisions(revision, count),
@@ -271,7 +277,8 @@ export class PromotableStandby implements Promotable {
       // members queried at startup had not applied that yet.
       if (!removed.aborted || signal.aborted) throw error;
     }
-    await makePromotionDurable({ cluster, http: this.#session.clientPorts.http, logger }, running);
+    const { cluster, clientPorts } = this.#session;
+    await makePromotionDurable({ cluster, http: clientPorts.http, logger }, running);
   }
 
   async removeLearner(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
@@ -293,6 +300,16 @@ export class PromotableStandby implements Promotable {
     await markStandbyPromoted(this.#context.config.dataDir);
     await this.#session.options.gate.shareFiles();
     return isRemoved;
+  }
+
+  /** A membership change that was in flight decides which members have to be removed. */
+  async #settleMembers(signal: AbortSignal): Promise<void> {
+    const { node, members } = this.#session;
+    // One of two members may have just got or lost its name.
+    const isPair = members.cluster.real.length === 2 || unstartedIn(members.cluster) !== undefined;
+    if (!(members.isOutdated || isPair)) return;
+    while (!(node.isTransferringLeadership || (await orAborted(members.confirmByMark(), signal))))
+      await pause(MARK_POLL_MS, signal);
   }
 
   /**

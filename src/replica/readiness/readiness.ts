@@ -77,7 +77,7 @@ export class Readiness {
   readonly #parts: ReadinessParts;
   readonly #peers: PeerPorts;
   readonly #ports: ClientPorts;
-  readonly #inspectors: readonly MemberInspector[];
+  #inspectors: readonly MemberInspector[] = [];
   /** When to log each current problem; Infinity once it has been logged. */
   #reportDueMs = new Map<ErrorCode, number>();
   #problems: readonly Problem[] = [NOT_CHECKED];
@@ -98,9 +98,19 @@ export class Readiness {
     this.#parts = parts;
     this.#peers = new PeerPorts(standby.http, standby.clusterId, context.logger);
     this.#ports = new ClientPorts(context, standby);
-    this.#inspectors = standby.members.map(
-      member => new MemberInspector(member, this.#peers, this.#ports),
+    this.setMembers(standby.members);
+  }
+
+  /** @param members the voters. A learner serves no clients, and a failover does not need it. */
+  setMembers(members: readonly Member[]): void {
+    const former = this.#inspectors;
+    this.#inspectors = members.map(
+      member =>
+        former.find(each => each.member.id === member.id) ??
+        new MemberInspector(member, this.#peers, this.#ports),
     );
+    for (const each of former) if (!this.#inspectors.includes(each)) each[Symbol.dispose]();
+    this.#checkedMs = Number.NEGATIVE_INFINITY;
   }
 
   /** The result of the latest check. */
@@ -144,7 +154,9 @@ export class Readiness {
     const isProven =
       this.#hashedMs > Math.max(performance.now() - PROOF_VALID_MS, this.#checkable.sinceMs);
     if (!(isProven || problems.some(({ isBlocker }) => isBlocker))) {
-      const applying = this.#inspectors.filter((_, i) => reports[i]?.applyFailure === undefined);
+      const applying = this.#inspectors.filter(({ name }) =>
+        reports.some(report => report.name === name && report.applyFailure === undefined),
+      );
       problems.push(...(await orAborted(this.#compareHashes(applying), signal)));
     }
     return this.#withDifference(problems);

@@ -163,7 +163,10 @@ function reversed(config: Config, { standby: oldStandby }: SwitchoverPlan): Conf
  * A single instance needs no --standby-advertise-peer-urls, so its former virtual members tell under
  * which host name the cluster reaches each listener.
  */
-function inferAdvertiseUrls(listenUrls: readonly string[], former: readonly Member[]): string[] {
+export function inferAdvertiseUrls(
+  listenUrls: readonly string[],
+  former: readonly Member[],
+): string[] {
   const recorded = urlsOf(former, 'peerUrls').filter(url => URL.canParse(url));
   const recordedFor = (url: string): string | undefined =>
     recorded.includes(url) ? url : recorded.find(each => new URL(each).port === new URL(url).port);

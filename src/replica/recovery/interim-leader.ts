@@ -51,7 +51,7 @@ export class InterimLeader implements Disposable {
   readonly #advanced = new Condition();
   readonly #timer: NodeJS.Timeout;
   #base: Position;
-  #entries: Uint8Array[] = [];
+  #entries: Pick<Entry, 'type' | 'data'>[] = [];
   #commit = 0;
   #requestBytesLeft = MAX_REQUEST_BYTES;
 
@@ -77,8 +77,11 @@ export class InterimLeader implements Disposable {
   }
 
   /** Appends entries. Resolves once a majority has applied them, with one of those members. */
-  async commit(entries: readonly Uint8Array[]): Promise<Member> {
-    this.#entries = this.#entries.concat(entries);
+  async commit(
+    entries: readonly Uint8Array[],
+    type: Entry['type'] = EntryType.Normal,
+  ): Promise<Member> {
+    this.#entries = this.#entries.concat(entries.map(data => ({ type, data })));
     this.#sendEntries();
     return await this.#awaitApplied();
   }
@@ -153,7 +156,7 @@ export class InterimLeader implements Disposable {
         const kind = classifyProposal(entry, from);
         if (kind === 'own' && entry.data.length <= this.#requestBytesLeft) {
           this.#requestBytesLeft -= entry.data.length;
-          this.#entries.push(entry.data);
+          this.#entries.push(entry);
         } else if (kind === 'own' || kind === 'write') this.#writes.add(entry, performance.now());
       }
     }
@@ -201,7 +204,7 @@ export class InterimLeader implements Disposable {
     const first = index - this.#base.index;
     const entries = this.#entries
       .slice(first, first + count)
-      .map((data, i) => ({ type: EntryType.Normal, term, index: index + 1 + i, data }));
+      .map(({ type, data }, i) => ({ type, term, index: index + 1 + i, data }));
     const [logTerm, commit] = [this.#termAt(index), Math.min(this.#commit, match)];
     this.channel.send(member, { type: MessageType.App, term, index, logTerm, commit, entries });
   }

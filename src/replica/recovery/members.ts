@@ -1,12 +1,22 @@
 import type { Member } from '../../base/model/changes.ts';
 import { hasPublished } from '../cluster/attributes.ts';
-import { followedSources, isVirtual } from '../cluster/standby-cluster.ts';
+import {
+  followedSources,
+  isAddedVirtual,
+  isVirtual,
+  unstartedSecond,
+} from '../cluster/standby-cluster.ts';
 
 /* Tells a cluster's virtual members from its real ones, without a record of either. */
 
 export interface Voters {
   readonly real: readonly Member[];
-  /** By ascending ID. An adoption adds the last one first, and a release removes it last. */
+  /** See `unstartedSecond`. It is not among the `real` ones. */
+  readonly unstarted?: Member | undefined;
+  /**
+   * An adoption adds the last one first, and a release removes it last. So they are in the order of
+   * their IDs, after any that the cluster got when it grew, which a lagging member may not know.
+   */
   readonly virtual: readonly Member[];
 }
 
@@ -29,9 +39,13 @@ export function votersIn(lists: readonly (readonly Member[])[]): Voters {
     (all.some(other => other.id === id + 1n || other.id === id - 1n) ||
       (lacksQuorum && named.length === 0));
   const virtual = new Map([...all.filter(hasLostName), ...named].map(each => [each.id, each]));
+  const servers = voters.filter(({ id }) => !virtual.has(id));
+  const unstarted = unstartedSecond([...servers, ...named]);
+  const byId = [...virtual.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
   return {
-    real: voters.filter(({ id }) => !virtual.has(id)),
-    virtual: [...virtual.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
+    real: servers.filter(({ id }) => id !== unstarted?.id),
+    unstarted,
+    virtual: [...byId.filter(isAddedVirtual), ...byId.filter(each => !isAddedVirtual(each))],
   };
 }
 

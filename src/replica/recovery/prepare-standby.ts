@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Context } from '../../config/context.ts';
+import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../sources/raft/request-id.ts';
 import { peerHeaders } from '../../transport/peer-http.ts';
 import { PEER_VERSION } from '../../transport/post-message.ts';
@@ -14,6 +15,7 @@ import {
   standbyOnlyMarkIn,
 } from '../cluster/promotion-mark.ts';
 import { encodeNoOp } from '../core/adoption.ts';
+import { encodeRemoval } from '../core/leadership-transfer.ts';
 import {
   clearNoSpace,
   MAX_SKIPPED_REVISIONS,
@@ -74,6 +76,11 @@ export class StandbyPreparation {
     // An instance's promotion may have skipped revisions already.
     this.#commonRevision = mark?.commonRevision ?? (hasPromotionMark(listed) ? 0 : revision);
     if (mark === undefined) await leader.commit([this.#encodeMark('skipping')]);
+    if (voters.unstarted !== undefined)
+      await leader.commit(
+        [encodeRemoval(voters.unstarted.id, this.#requestId())],
+        EntryType.ConfChange,
+      );
     await this.#skipRevisions(revision);
     await this.#resetWatches(mark?.step === 'resetting');
     return await leader.commit([this.#encodeMark('releasing')]);
@@ -185,7 +192,7 @@ export class StandbyPreparation {
     const headers = (): Record<string, string> =>
       peerHeaders({ clusterId, memberId: from, peerUrls: [] }, PEER_VERSION);
     return new WatchReset(this.#context, {
-      clientPorts: this.#options.clientPorts,
+      clientPorts: () => this.#options.clientPorts,
       file: join(dir, 'standby.db'),
       dir,
       sender: new SnapshotSender({ dir, http, from, headers, signal }, 'watch-reset'),

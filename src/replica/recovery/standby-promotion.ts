@@ -15,6 +15,7 @@ import {
   type StandbyOnlyMark,
   standbyOnlyMarkIn,
 } from '../cluster/promotion-mark.ts';
+import { describeUnstarted } from '../cluster/standby-cluster.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { MAX_SKIPPED_REVISIONS, MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
 import { isStandbyLog } from '../core/terms.ts';
@@ -259,11 +260,12 @@ export class ReplicaStandbyPromotion {
       await survey.ports.tryPropose(member, this.#writes.take(WRITE_BATCH_BYTES));
   }
 
-  #warnOfUnknowns({ real, responding }: Survey): void {
+  #warnOfUnknowns({ real, responding, unstarted }: Survey): void {
     const silent = real.filter(member => !responding.includes(member));
     this.#warnings.add(
       `the standby cannot tell how far behind it was, or whether the source still runs. ${formatCount(this.#revisionsToSkip)} revisions are skipped (--bump-revision): if the source may have issued more, restart all clients that cache revisions`,
     );
+    if (unstarted !== undefined) this.#warnings.add(describeUnstarted(unstarted));
     if (silent.length > 0)
       this.#warnings.add(`${namesOf(silent)} did not respond, and may have had a few later writes`);
   }

@@ -6,8 +6,7 @@ import { requestId } from '../../sources/raft/request-id.ts';
 import { downgradeRefused } from '../cluster/versions.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import type { Leader } from '../core/leader.ts';
-import { encodeChangeRejection, validateMemberChange } from '../core/member-change.ts';
-import { classifyProposal, MAX_ATTRIBUTES_BYTES, publishedBy } from '../core/proposal.ts';
+import { classifyProposal, publishedBy } from '../core/proposal.ts';
 import type { LeaderReady } from '../core/types.ts';
 import { WriteRejections } from '../core/write-rejections.ts';
 import { READ_INDEX_TIMEOUT_MS, type SnapshotSupplyOptions } from '../seeding/snapshot-supply.ts';
@@ -17,18 +16,17 @@ import { READ_INDEX_TIMEOUT_MS, type SnapshotSupplyOptions } from '../seeding/sn
  * request.
  */
 const MAX_READS_IN_FLIGHT = 8;
-/** How long the members may take to apply a membership change. */
-const MEMBER_CHANGE_MS = 10_000;
 
 export interface ClientRequestsOptions
-  extends Pick<SnapshotSupplyOptions, 'members' | 'source' | 'logger' | 'signal'> {
+  extends Pick<SnapshotSupplyOptions, 'source' | 'logger' | 'signal'> {
   /**
    * The virtual member that acts as the leader. Virtual members are in the standby's member list,
    * but are played by etcd-syncer. The real members are etcd servers.
    */
   readonly id: bigint;
-  /** The other virtual members. */
-  readonly others: readonly bigint[];
+  /** Called with each ConfChange that a member proposes. */
+  readonly changeMembers: (data: Uint8Array) => void;
+  readonly isChangingMembers: () => boolean;
   /**
    * Proposes a client's write to the source, or returns false if that is not possible yet.
    * undefined if writes are rejected.
@@ -57,16 +55,14 @@ export class ClientRequests {
   #isHolding = false;
   readonly #rejections = new WriteRejections();
   /**
-   * Requests that publish a member's attributes, which arrived before the leader could append
-   * entries. They are queued because the member would retry only after 7 s.
+   * Requests that publish a member's attributes, until they can be appended. They are queued because
+   * the member would retry only after 7 s.
    */
   readonly #pendingPublishes = new Map<bigint, Uint8Array>();
   #pendingReads: { readonly member: bigint; readonly context: Uint8Array }[] = [];
   #readsInFlight = 0;
   /** Members that have been reported as over their quota. */
   readonly #overQuota = new Set<bigint>();
-  /** When the last membership change was proposed. */
-  #changedMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: ClientRequestsOptions, leader: Leader, host: Host) {
     this.#options = options;
@@ -80,10 +76,6 @@ export class ClientRequests {
    */
   get isHoldingWrites(): boolean {
     return this.#isHolding || this.#leader.hasEndedReplication;
-  }
-
-  get isChangingMembers(): boolean {
-    return performance.now() - this.#changedMs < MEMBER_CHANGE_MS;
   }
 
   wantsSpaceAlarm(member: bigint): boolean {
@@ -112,7 +104,7 @@ export class ClientRequests {
   tick(nowMs: number): void {
     this.#sendWrites(nowMs);
     this.#inject(this.#rejections.take(nowMs));
-    if (this.#inject([...this.#pendingPublishes.values()])) this.#pendingPublishes.clear();
+    this.#publish();
   }
 
   read(member: bigint, context: Uint8Array): void {
@@ -124,7 +116,7 @@ export class ClientRequests {
     const nowMs = performance.now();
     for (const entry of entries) {
       if (entry.type !== EntryType.ConfChange) this.#route(from, entry, nowMs);
-      else if (this.#leader.hasRoom) this.#changeMembers(Uint8Array.from(entry.data));
+      else if (this.#leader.hasRoom) this.#options.changeMembers(Uint8Array.from(entry.data));
     }
     this.#sendWrites(nowMs);
   }
@@ -136,14 +128,15 @@ export class ClientRequests {
   moveVirtualMembers(moved: readonly Member[]): boolean {
     if (!(this.#canChangeMembers && this.#leader.hasRoom)) return false;
     const updates = moved.map(member => encodeUpdate(member, requestId(this.#options.id)));
-    this.#changedMs = performance.now();
     this.#host.handleReady(this.#leader.add(updates, EntryType.ConfChange));
     return true;
   }
 
   get #canChangeMembers(): boolean {
     return (
-      this.#host.areAllFollowing() && !this.isChangingMembers && !this.#leader.hasEndedReplication
+      this.#host.areAllFollowing() &&
+      !this.#options.isChangingMembers() &&
+      !this.#leader.hasEndedReplication
     );
   }
 
@@ -152,8 +145,9 @@ export class ClientRequests {
     if (kind === 'own') {
       // Copy the data, which is a view into the stream's read buffer.
       const data = Uint8Array.from(entry.data);
-      if (!this.#inject([data]) && publishedBy(data) !== undefined)
-        this.#pendingPublishes.set(from, data);
+      if (publishedBy(data) === undefined) this.#inject([data]);
+      else this.#pendingPublishes.set(from, data);
+      this.#publish();
     } else if (kind === 'write') this.#writes.add(entry, nowMs);
     else if (kind === 'no-space') this.#reportOverQuota(from);
     else if (kind === 'alarm' || kind === 'oversized') this.#rejections.add(entry.data);
@@ -163,6 +157,17 @@ export class ClientRequests {
     } else {
       const member = from.toString(16);
       this.#options.logger.debug({ member }, 'dropped an invalid proposal from a standby member');
+    }
+  }
+
+  /** A second member counts towards the quorum once it has a name, so it gets its snapshot first. */
+  #publish(): void {
+    const leader = this.#leader;
+    for (const [from, data] of this.#pendingPublishes) {
+      const member = leader.members.find(({ id }) => id === from);
+      const isDue = member?.isVoter || (leader.isFollowing(from) && !this.isHoldingWrites);
+      if (member === undefined || (isDue && this.#inject([data])))
+        this.#pendingPublishes.delete(from);
     }
   }
 
@@ -190,39 +195,6 @@ export class ClientRequests {
     this.#overQuota.add(member);
     const text = `standby member ${member.toString(16)} has exceeded its --quota-backend-bytes`;
     this.#options.report(new SyncerError('STANDBY_SPACE', text));
-  }
-
-  /**
-   * Handles a request to add, remove or update a member. Changes are made one at a time, and only
-   * while all connected members are following: a member that is receiving a snapshot would miss the
-   * change, and a second change may depend on the first. `ReplicaSession` detects when the change
-   * has been applied, and ends so that a new session can start.
-   */
-  #changeMembers(data: Uint8Array): void {
-    const { others, id, members, report, logger } = this.#options;
-    const violation =
-      data.length > MAX_ATTRIBUTES_BYTES
-        ? 'its URLs are too long'
-        : validateMemberChange(data, {
-            real: members.map(member => member.id),
-            virtual: [id, ...others],
-          });
-    const busy = this.#canChangeMembers
-      ? undefined
-      : 'another membership change or a snapshot transfer is in progress; try again later';
-    const reason = violation ?? busy;
-    if (reason !== undefined) {
-      report(new SyncerError('STANDBY_CHANGE_REFUSED', `membership change rejected: ${reason}`));
-      const rejection = this.#leader.hasEndedReplication
-        ? undefined
-        : encodeChangeRejection(data, id);
-      if (rejection !== undefined)
-        this.#host.handleReady(this.#leader.add([rejection], EntryType.ConfChange));
-      return;
-    }
-    logger.info('proposing a membership change requested at the standby');
-    this.#changedMs = performance.now();
-    this.#host.handleReady(this.#leader.add([data], EntryType.ConfChange));
   }
 
   /**

@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { readDatabase, type WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -12,7 +13,7 @@ export interface SnapshotToSend {
   /** The leader's term, not the entry's. */
   readonly term: number;
   readonly position: Position;
-  readonly voters: readonly bigint[];
+  readonly members: readonly Member[];
   /** The v2 store, as JSON. */
   readonly store: string;
   readonly database: WrittenDatabase;
@@ -55,9 +56,10 @@ export async function sendSnapshot(
 
 /** Encodes the MsgSnap. Every etcd version accepts it with the zero fields omitted. */
 function encodeSnapshotMessage(snapshot: SnapshotToSend): Uint8Array {
-  const { from, to, term, position, voters, store } = snapshot;
+  const { from, to, term, position, members, store } = snapshot;
   const confState = new Writer();
-  for (const id of voters) confState.int64Field(1, id);
+  // ConfState { 1 voters, 2 learners, 5 auto_leave }
+  for (const { id, isLearner } of members) confState.int64Field(isLearner ? 2 : 1, id);
   confState.boolField(5, false);
   const metadata = new Writer()
     .bytesField(1, confState.finish())

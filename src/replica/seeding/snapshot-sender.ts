@@ -5,6 +5,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
+import { hasSameMembers } from '../cluster/standby-cluster.ts';
 import { sendSnapshot } from './send-snapshot.ts';
 import {
   type StandbyIdentity,
@@ -31,6 +32,12 @@ export interface Transfer {
   readonly secondsLeft: number;
 }
 
+interface Written {
+  readonly key: string;
+  readonly identity: StandbyIdentity;
+  readonly database: Promise<WrittenDatabase>;
+}
+
 /**
  * Gives a snapshot the standby's member list and log position, and sends it to the standby's
  * members. The patch or copy that this takes is written once for all of them. Transfers may overlap
@@ -40,7 +47,9 @@ export class SnapshotSender {
   readonly #options: SnapshotSenderOptions;
   /** Named with a prefix that makes the next start delete a leftover file. */
   readonly #file: string;
-  #written: { readonly key: string; readonly database: Promise<WrittenDatabase> } | undefined;
+  #written: Written | undefined;
+  /** The calls of `send` that have not returned yet. */
+  #sending = 0;
   readonly #transfers = new Map<bigint, Transfer>();
 
   /**
@@ -62,24 +71,30 @@ export class SnapshotSender {
     to: Member,
     term: number,
   ): Promise<void> {
+    const written = this.#writeOnce(snapshot, identity);
+    this.#sending += 1;
+    try {
+      await this.#transfer(written, to, term);
+    } finally {
+      this.#sending -= 1;
+      this.#transfers.delete(to.id);
+    }
+  }
+
+  async #transfer(written: Written, to: Member, term: number): Promise<void> {
     const { http, from, headers, signal } = this.#options;
-    const { members, position, clusterVersion } = identity;
-    const database = await this.#writeOnce(snapshot, identity);
+    const { members, position, clusterVersion, removed } = written.identity;
+    const database = await written.database;
     const { bytes } = database;
-    const voters = members.map(({ id }) => id);
-    const store = encodeV2Store(members, clusterVersion, identity.removed);
+    const store = encodeV2Store(members, clusterVersion, removed);
     const startedMs = performance.now();
     const onProgress = (sentBytes: number): void => {
       const seconds = (performance.now() - startedMs) / 1_000;
       const secondsLeft = Math.ceil((seconds * (bytes - sentBytes)) / sentBytes);
       this.#transfers.set(to.id, { sentBytes, totalBytes: bytes, secondsLeft });
     };
-    const message = { to, from, term, position, voters, store, database, onProgress };
-    try {
-      await sendSnapshot(http, headers(), message, signal);
-    } finally {
-      this.#transfers.delete(to.id);
-    }
+    const message = { to, from, term, position, members, store, database, onProgress };
+    await sendSnapshot(http, headers(), message, signal);
   }
 
   /** Deletes the patch or copy. */
@@ -88,12 +103,17 @@ export class SnapshotSender {
     await rm(this.#file, { force: true });
   }
 
-  async #writeOnce(snapshot: StoredSnapshot, identity: StandbyIdentity): Promise<WrittenDatabase> {
+  /** A file in use keeps its member list. The recipient gets the later changes from the log. */
+  #writeOnce(snapshot: StoredSnapshot, identity: StandbyIdentity): Written {
     const key = `${snapshot.file} ${identity.position.index} ${identity.position.term}`;
-    if (this.#written?.key !== key) {
-      this.#written = { key, database: this.#write(snapshot, identity) };
-    }
-    return await this.#written.database;
+    const written = this.#written?.key === key ? this.#written : undefined;
+    if (
+      written &&
+      (this.#sending > 0 || hasSameMembers(written.identity.members, identity.members))
+    )
+      return written;
+    this.#written = { key, identity, database: this.#write(snapshot, identity) };
+    return this.#written;
   }
 
   async #write(snapshot: StoredSnapshot, identity: StandbyIdentity): Promise<WrittenDatabase> {

@@ -32,8 +32,8 @@ const RESET_ATTEMPTS = 5;
 const STORED_ATTEMPTS = 5;
 
 export interface SnapshotSupplyOptions {
-  /** The standby's etcd members. */
-  readonly members: readonly Member[];
+  /** Returns the standby's etcd members. */
+  readonly members: () => readonly Member[];
   /** The local copy of the source's log. */
   readonly log: SegmentedLog;
   readonly source: {
@@ -62,10 +62,6 @@ interface Host {
   /** Notified after each step of the leader, and at least once per tick. */
   readonly stepped: Condition;
   readonly handleReady: (ready: LeaderReady) => void;
-  /**
-   * Returns true while a membership change may be in progress, which a snapshot would not include.
-   */
-  readonly isChangingMembers: () => boolean;
   readonly fail: (error: SyncerError) => void;
 }
 
@@ -145,8 +141,11 @@ export class SnapshotSupply {
 
   /** The last error, once the watch-reset snapshot can no longer reach a majority. */
   get resetFailure(): SyncerError | undefined {
-    const failed = [...this.#resetErrors.values()].filter(({ length }) => length >= RESET_ATTEMPTS);
-    return 2 * failed.length >= this.#options.members.length ? failed[0]?.at(-1) : undefined;
+    const { voters } = this.#leader;
+    const failed = voters
+      .map(({ id }) => this.#resetErrors.get(id) ?? [])
+      .filter(({ length }) => length >= RESET_ATTEMPTS);
+    return 2 * failed.length >= voters.length ? failed[0]?.at(-1) : undefined;
   }
 
   /** Starts sending snapshots to the members that need one. */
@@ -162,7 +161,7 @@ export class SnapshotSupply {
     if (!this.#isBusy && this.#needsSnapshot) void this.#seed();
     if (!this.suppliesReset) return;
     // Clients are waiting, so send this snapshot to all members in parallel.
-    for (const member of this.#options.members) {
+    for (const member of this.#options.members()) {
       const position = this.#leader.beginInstall(member.id, this.#leader.endedAt ?? 0);
       if (position !== undefined) void this.#sendReset(member, position);
     }
@@ -170,9 +169,10 @@ export class SnapshotSupply {
 
   /** Once a majority follows, a standby that is ahead has data that no failback has saved. */
   #checkSeeded(): void {
-    const { members, savedRevision } = this.#options;
-    const following = members.filter(({ id }) => this.#leader.isFollowing(id));
-    this.#isSeeded = 2 * following.length > members.length;
+    const { savedRevision } = this.#options;
+    const { voters } = this.#leader;
+    const following = voters.filter(({ id }) => this.#leader.isFollowing(id));
+    this.#isSeeded = 2 * following.length > voters.length;
     if (this.#isSeeded)
       savedRevision?.remove().catch(error => this.#host.fail(toSyncerError(error)));
   }
@@ -200,9 +200,9 @@ export class SnapshotSupply {
   }
 
   get #lacksMajority(): boolean {
-    const { members } = this.#leader;
-    const missing = members.filter(({ state }) => state === 'behind' || state === 'away');
-    return 2 * missing.length >= members.length;
+    const { voters } = this.#leader;
+    const missing = voters.filter(({ state }) => state === 'behind' || state === 'away');
+    return 2 * missing.length >= voters.length;
   }
 
   get #needsSnapshot(): boolean {
@@ -210,7 +210,6 @@ export class SnapshotSupply {
     // downloaded. A minority gets its snapshot from the standby's next leader.
     if (this.#leader.hasEndedReplication)
       return this.#storedAttempts !== undefined && this.suppliesStored;
-    if (this.#host.isChangingMembers()) return false;
     return (
       this.#leader.needsBaseSnapshot || this.#leader.members.some(({ state }) => state === 'behind')
     );
@@ -255,7 +254,7 @@ export class SnapshotSupply {
       if (minIndex === undefined) return;
       if (!(await this.#canUseExistingSnapshot())) await this.#ensureSnapshot(minIndex);
       await this.#requireStandbyNotAhead();
-      const problem = await this.#findVersionProblem(members);
+      const problem = await this.#findVersionProblem(members());
       if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
       this.#host.handleReady(this.#leader.startLog(seeder.newest ?? 0));
       logger.info(
@@ -274,7 +273,9 @@ export class SnapshotSupply {
    * @param minIndex undefined without a source, when only the snapshot on disk can be sent
    */
   async #seedLaggingMembers(minIndex: number | undefined): Promise<void> {
-    const { seeder, members, signal } = this.#options;
+    const { seeder, signal } = this.#options;
+    // A member that is added meanwhile waits, because the database in transit does not list it.
+    const members = this.#options.members();
     const { newest } = seeder;
     const attempts = new Map<bigint, 'running' | 'sent' | 'unusable' | SyncerError>();
     const outcomes = () => [...attempts.values()];
@@ -369,8 +370,8 @@ export class SnapshotSupply {
     this.#checkInstalled(id, committed);
     const problem = await this.#findVersionProblem([member]);
     if (problem !== undefined) throw new SyncerError('STANDBY_PATCH_FIRST', problem);
-    // Since the caller checked, a newer snapshot may have arrived, a membership change may have
-    // begun, or the watch reset may have restarted the log.
+    // Since the caller checked, a newer snapshot may have arrived, or the watch reset may have
+    // restarted the log.
     if (index === undefined || index !== seeder.newest || !this.#needsSnapshot) return 'unusable';
     const isCoveredByLog = index >= log.base.index && index <= log.lastIndex;
     const position = isCoveredByLog ? this.#leader.beginInstall(id, index) : undefined;

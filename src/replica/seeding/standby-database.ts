@@ -7,6 +7,7 @@ import { requireFreeSpace } from '../../base/util/files.ts';
 import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
+import { encodeMemberJson } from '../../etcd/wire/conf-change.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { BucketName, encodeRevision } from '../../storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
@@ -98,8 +99,10 @@ async function metaElements(
   { members, position, compactedAt }: StandbyIdentity,
 ): Promise<readonly Element[]> {
   const voters = members.filter(({ isLearner }) => !isLearner).map(({ id }) => id);
+  const learners = members.filter(({ isLearner }) => isLearner).map(({ id }) => id);
+  const ids = `"voters":[${voters}]${learners.length > 0 ? `,"learners":[${learners}]` : ''}`;
   const replaced = new Map<string, Uint8Array>([
-    ['confState', Buffer.from(`{"voters":[${voters.join(',')}],"auto_leave":false}`)],
+    ['confState', Buffer.from(`{${ids},"auto_leave":false}`)],
     ['consistent_index', uint64(position.index)],
     ['term', uint64(position.term)],
   ]);
@@ -116,21 +119,8 @@ async function metaElements(
   return sorted(elements);
 }
 
-/**
- * Encodes members as etcd does (membership.Member). The ID is spliced in, because JSON.stringify
- * cannot encode 64-bit integers.
- */
 function memberElements(members: readonly Member[]): readonly Element[] {
-  const elements = members.map(({ id, name, peerUrls, clientUrls, isLearner }) => {
-    const rest = JSON.stringify({
-      peerURLs: peerUrls,
-      ...(isLearner ? { isLearner } : {}),
-      ...(name === '' ? {} : { name }),
-      ...(clientUrls.length === 0 ? {} : { clientURLs: clientUrls }),
-    });
-    return textElement(id.toString(16), `{"id":${id},${rest.slice(1)}`);
-  });
-  return sorted(elements);
+  return sorted(members.map(each => textElement(each.id.toString(16), encodeMemberJson(each))));
 }
 
 function sorted(elements: readonly Element[]): readonly Element[] {

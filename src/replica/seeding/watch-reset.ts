@@ -9,6 +9,7 @@ import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { saveSnapshot } from '../../mirror/source/save-snapshot.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { isOwnLearner } from '../cluster/standby-cluster.ts';
 import { RESET_REVISIONS } from '../core/skip-revisions.ts';
 import { readMetricAfter } from '../peer/applied-metrics.ts';
 import {
@@ -25,7 +26,7 @@ const STALLED_MS = 10_000;
 const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 
 export interface WatchResetOptions {
-  readonly clientPorts: ClientPortsOptions;
+  readonly clientPorts: () => ClientPortsOptions;
   /** Where the standby's snapshot is kept until the promotion is complete. */
   readonly file: string;
   /** The directory for downloads. It must be on the same file system as `file`. */
@@ -66,7 +67,7 @@ export class WatchReset {
    */
   async prepare(index: number, signal: AbortSignal): Promise<boolean> {
     const { logger } = this.#context;
-    const { clientPorts } = this.#options;
+    const clientPorts = this.#options.clientPorts();
     const { members } = clientPorts;
     try {
       using ports = new ClientPorts(this.#context, clientPorts);
@@ -107,8 +108,8 @@ export class WatchReset {
     await using snapshot = await SnapshotFile.open(file, 'known');
     const { membership, revision } = snapshot.meta;
     const identity = {
-      // A forced switchover may have left a learner, which the snapshot would turn into a voter.
-      members: (members ?? [...membership.members.values()]).filter(each => !each.isLearner),
+      // A forced switchover may have left etcd-syncer's learner.
+      members: (members ?? [...membership.members.values()]).filter(each => !isOwnLearner(each)),
       removed: [...membership.removed],
       clusterVersion: membership.clusterVersion || clusterVersion(),
       position,

@@ -98,11 +98,11 @@ export class Cleanup {
       leader.needsBaseSnapshot ? snapshotIndex : 0,
       isTooShortToLead ? lastIndex : 0,
     );
-    const members = leader.members.map(({ state, match }) => ({
-      state,
-      index: leader.sourceAt(match),
-    }));
-    return { members, majorityIndex, snapshotIndex };
+    const needsOf = (areVoters: boolean): Needs['members'] =>
+      leader.members
+        .filter(({ isVoter }) => isVoter === areVoters)
+        .map(({ state, match }) => ({ state, index: leader.sourceAt(match) }));
+    return { members: needsOf(true), nonVoters: needsOf(false), majorityIndex, snapshotIndex };
   }
 
   /** Until a majority has its entries, a snapshot may be their only copy outside the source. */

@@ -34,14 +34,14 @@ type Log = Pick<SegmentedLog, 'base' | 'lastIndex' | 'read'>;
  */
 export class DirectWrites {
   readonly #log: Log;
-  readonly #forwarders: readonly bigint[];
+  readonly #forwarders: () => readonly bigint[];
   /** The last index scanned; undefined until `startAfter` is called. */
   #scanned: number | undefined;
   #last: DirectWrite | undefined;
   #scanning: Promise<void> = Promise.resolve();
 
-  /** @param forwarders the standby members whose client writes are forwarded to the source */
-  constructor(log: Log, forwarders: readonly bigint[]) {
+  /** @param forwarders returns the standby members whose client writes are forwarded to the source */
+  constructor(log: Log, forwarders: () => readonly bigint[]) {
     this.#log = log;
     this.#forwarders = forwarders;
   }
@@ -70,7 +70,7 @@ export class DirectWrites {
     for (let to = end; to > Math.max(this.#scanned, log.base.index); to -= SCAN_ENTRIES) {
       const from = Math.max(this.#scanned, log.base.index, to - SCAN_ENTRIES);
       let newest: Request | undefined;
-      for await (const request of requestsAfter(log, from, to, this.#forwarders)) {
+      for await (const request of requestsAfter(log, from, to, this.#forwarders())) {
         if (CLIENT_WRITES.has(request.kind)) newest = request;
       }
       if (newest === undefined) continue;

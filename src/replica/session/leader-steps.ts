@@ -13,8 +13,8 @@ import type { WatchReset } from '../seeding/watch-reset.ts';
 const STRAGGLER_MS = 3_000;
 
 export interface LeaderStepsOptions {
-  /** The virtual members other than the one that leads. */
-  readonly others: readonly bigint[];
+  /** Returns the members that must leave before the virtual member that leads. */
+  readonly departing: () => readonly bigint[];
   /** Returns a new ID for each injected request. */
   readonly requestId: () => bigint;
   readonly watchReset: Pick<WatchReset, 'prepare'>;
@@ -145,21 +145,21 @@ export class LeaderSteps {
     signal: AbortSignal,
     { additions = () => [], stragglerMs }: TransferOptions = {},
   ): Promise<void> {
-    const { requestId, others } = this.#options;
+    const { requestId, departing } = this.#options;
     // The members would never catch up under continuous writes. Held writes are proposed to the
     // next leader.
     this.#host.holdWrites();
     await this.#oncePerLeadership(
       () => {
         this.#host.handleReady(this.#leader.add(lastRequests()));
-        const removals = others.map(id => encodeRemoval(id, requestId()));
+        const removals = departing().map(id => encodeRemoval(id, requestId()));
         this.#host.handleReady(this.#leader.removeVirtualMembers([...additions(), ...removals]));
       },
       signal,
       stragglerMs,
     );
-    const { members, lastIndex } = this.#leader;
-    this.#host.startLeadershipTransfer(members.find(({ match }) => match === lastIndex)?.id);
+    const { voters, lastIndex } = this.#leader;
+    this.#host.startLeadershipTransfer(voters.find(({ match }) => match === lastIndex)?.id);
   }
 
   /**
@@ -202,14 +202,14 @@ export class LeaderSteps {
    * get. After replication has ended, no snapshot of the source is downloaded.
    */
   #requireRecoverableMajority(): void {
-    const { members } = this.#leader;
+    const { voters } = this.#leader;
     const { suppliesReset, suppliesStored, resetFailure } = this.#host.snapshots;
     if (suppliesReset || suppliesStored) return;
     if (resetFailure !== undefined) {
       const text = `the standby members could not install the snapshot that cancels their watches (${resetFailure.message}): fix the cause and restart etcd-syncer to resume the promotion, or stop it and run \`etcd-syncer promote --accept-loss --standby-only\``;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);
     }
-    if (members.filter(({ state }) => state === 'behind').length < members.length / 2) return;
+    if (voters.filter(({ state }) => state === 'behind').length < voters.length / 2) return;
     const text =
       'too many standby members are missing entries that can no longer be sent: stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only`';
     throw new SyncerError('PROMOTE_INCONSISTENT', text);

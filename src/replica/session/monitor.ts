@@ -81,9 +81,8 @@ export class ReplicaMonitor {
    * while the source is idle.
    */
   get isBlocked(): boolean {
-    const { members, isLeading, hasEndedReplication } = this.#parts.node.leader;
-    const connected = members.filter(({ state }) => state !== 'away');
-    return !isLeading || (2 * connected.length <= members.length && !hasEndedReplication);
+    const { hasQuorum, isLeading, hasEndedReplication } = this.#parts.node.leader;
+    return !isLeading || !(hasQuorum || hasEndedReplication);
   }
 
   get isLogFull(): boolean {

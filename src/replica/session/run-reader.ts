@@ -16,8 +16,8 @@ const COMPACTION_TAG = 0x3a;
 export interface RunReaderOptions {
   /** The local copy of the source's log. */
   readonly log: SegmentedLog;
-  /** All members of the standby, real and virtual. */
-  readonly memberIds: readonly bigint[];
+  /** True for a member of the standby, real or virtual. */
+  readonly isMember: (id: bigint) => boolean;
   /**
    * Returns what `rewriteEntry` must know about the standby to adapt transactions for it (see
    * `withReadsGuarded`).
@@ -79,7 +79,7 @@ export class RunReader {
    */
   #isSafeToSend(data: Uint8Array): boolean {
     const member = publishedBy(data);
-    return member === undefined || this.#options.memberIds.includes(member);
+    return member === undefined || this.#options.isMember(member);
   }
 
   /** InternalRaftRequest: 7 compaction { 1 revision }. etcd encodes the request field first. */

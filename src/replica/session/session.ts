@@ -19,10 +19,11 @@ import {
   requireDistinctIdSuffixes,
   requireMajority,
   type StandbyCluster,
+  serversOf,
 } from '../cluster/standby-cluster.ts';
 import { clusterVersionRequest } from '../cluster/versions.ts';
 import type { LeaderRecord } from '../core/types.ts';
-import { FAST_POLL_MS, StandbyMembers } from '../membership/standby-members.ts';
+import { FAST_POLL_MS, type StandbyMembers } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import type { StandbyConnection } from '../peer/standby-connection.ts';
 import { notDialed, type StandbyLink } from '../peer/standby-link.ts';
@@ -37,8 +38,10 @@ import { WatchReset } from '../seeding/watch-reset.ts';
 import type { CommitGate } from './commit-gate.ts';
 import { DirectWrites } from './direct-writes.ts';
 import { IndexLeveler } from './index-leveler.ts';
+import { MemberChanges } from './member-changes.ts';
 import { ReplicaMonitor } from './monitor.ts';
 import { StandbyNode, type StandbyNodeOptions } from './standby-node.ts';
+import { nodeMembers, trackMembers } from './track-members.ts';
 import { VersionChecker } from './version-checker.ts';
 
 /** Interval between version checks. Members of either cluster may be upgraded at any time. */
@@ -56,6 +59,7 @@ export interface ReplicaSessionOptions {
   readonly standbyTls: TlsSource;
   readonly storage: Storage;
   readonly learner: LearnerMembership;
+  /** The standby's membership at the start. */
   readonly cluster: StandbyCluster;
   /** It may be started already. The session stops it. */
   readonly connection: StandbyConnection;
@@ -73,7 +77,7 @@ export interface ReplicaSessionOptions {
 }
 
 /**
- * Replicates the source to one fixed membership of the standby. It wires together three parts:
+ * Replicates the source to the standby, as one of its virtual members. It wires together three parts:
  * `link`, the learner that receives the source's log; `standby`, the transport of the virtual
  * members; and `node`, the raft leader that passes entries from one to the other.
  */
@@ -88,6 +92,7 @@ export class ReplicaSession {
   readonly directWrites: DirectWrites;
   readonly monitor: ReplicaMonitor;
   readonly members: StandbyMembers;
+  readonly changes: MemberChanges;
   readonly readiness: Readiness;
   readonly forwarder: Forwarder;
   readonly leveler: IndexLeveler;
@@ -137,7 +142,7 @@ export class ReplicaSession {
       hasSource: () => !(this.hasEndedReplication || this.#sourceLeft.signal.aborted),
       report: error => errors.report(error),
     });
-    this.directWrites = new DirectWrites(log, this.forwarders);
+    this.directWrites = new DirectWrites(log, () => this.forwarders);
 
     this.#http = new PeerHttp(options.standbyTls);
     this.standby = options.connection.link;
@@ -158,7 +163,7 @@ export class ReplicaSession {
       signal,
     });
     this.watchReset = new WatchReset(context, {
-      clientPorts: this.clientPorts,
+      clientPorts: () => this.clientPorts,
       file: config.dataDir.standbySnapshot,
       dir: snapshots.dir,
       sender: this.#createSender('watch-reset'),
@@ -181,6 +186,14 @@ export class ReplicaSession {
       node,
       hashes,
       gate,
+      signal,
+    });
+    this.changes = new MemberChanges(context, {
+      node,
+      members: this.members,
+      http: this.#http,
+      sourceId: learner.clusterId,
+      sourceMembers: () => link.members,
       signal,
     });
     this.monitor = new ReplicaMonitor(context, { log, link, node, seeder, sender, signal });
@@ -217,8 +230,9 @@ export class ReplicaSession {
     return this.options.learner;
   }
 
+  /** The current membership, which changes as members are added and removed. */
   get cluster(): StandbyCluster {
-    return this.options.cluster;
+    return this.members.cluster;
   }
 
   get log(): SegmentedLog {
@@ -251,7 +265,7 @@ export class ReplicaSession {
 
   /** The members whose client writes are forwarded to the source. */
   get forwarders(): readonly bigint[] {
-    return this.forwardsWrites ? this.cluster.real.map(({ id }) => id) : [];
+    return this.forwardsWrites ? this.members.serverIds : [];
   }
 
   get clientPorts(): ClientPortsOptions {
@@ -279,14 +293,14 @@ export class ReplicaSession {
   }
 
   /**
-   * Replicates until the signal is aborted or the membership changes. Rejects with any fatal error.
+   * Replicates until the signal is aborted or a member's URL changes. Rejects with any fatal error.
    */
   async run(onConnected: () => void): Promise<void> {
     const { logger } = this.#context;
     const { signal, isOffline, beforeSource } = this.options;
     let hashChecks: Promise<void> | undefined;
     const versionTimer = setInterval(() => this.#versions.check(), VERSION_CHECK_MS);
-    const membershipTimer = setInterval(() => void this.#pollMembership(), FAST_POLL_MS);
+    const membershipTimer = setInterval(() => this.#pollMembership(), FAST_POLL_MS);
     const scanTimer = setInterval(() => void this.#scanForWrites(), WRITE_SCAN_MS);
     try {
       const what = "read the standby's etcd version";
@@ -365,6 +379,7 @@ export class ReplicaSession {
     const { connection, gate, cluster } = this.options;
     connection.attach({
       forwardLeaseRequest: (path, body) => this.forwarder.leaseRequest(path, body),
+      promoteLearner: id => this.changes.promote(id),
       onMessage: message => this.node.received(message),
       onConnected: member => this.node.connected(member),
       onDisconnected: member => this.node.disconnected(member),
@@ -414,12 +429,8 @@ export class ReplicaSession {
     this.leveler.committed(Math.min(index, gate.acknowledged));
   }
 
-  async #pollMembership(): Promise<void> {
-    if (this.hasEndedReplication || this.#isAwaitingSource) return;
-    const changed = await this.members.poll(this.node.isChangingMembers);
-    if (changed === undefined || this.hasEndedReplication || this.#end.signal.aborted) return;
-    this.#nextCluster = changed;
-    this.#end.abort();
+  #pollMembership(): void {
+    if (!(this.hasEndedReplication || this.#isAwaitingSource)) void this.members.poll();
   }
 
   async #scanForWrites(): Promise<void> {
@@ -488,7 +499,7 @@ export class ReplicaSession {
         members: () => this.link.dialedMembers,
         leader: () => this.link.learner.leader,
       },
-      standby: { clusterId: cluster.clusterId, http: this.#http, members: () => cluster.real },
+      standby: { clusterId: cluster.clusterId, http: this.#http, members: () => this.cluster.real },
       isFollowing: member => this.node.leader.isFollowing(member),
       intervalSeconds: config.checkInterval,
       logger,
@@ -502,24 +513,25 @@ export class ReplicaSession {
   }
 
   #createMembers(): StandbyMembers {
-    return new StandbyMembers(this.#context, {
+    return trackMembers(this.#context, this, {
       http: this.#http,
-      cluster: this.cluster,
+      cluster: this.options.cluster,
       source: this.learner.clusterId,
-      isFollowing: member => this.node.leader.isFollowing(member),
-      isConnected: member => this.standby.links.get(member)?.isConnected === true,
-      inject: data => (this.hasEndedReplication ? undefined : this.node.add(data)),
-      removeLearner: id => this.node.removeLearner(id),
+      hasSource: () => !(this.isDisconnected || this.#isAwaitingSource),
+      onReplaced: next => {
+        if (!this.#end.signal.aborted) this.#nextCluster = next;
+        this.#end.abort();
+      },
       onPromoting: () => this.#fail(promotedElsewhere()),
     });
   }
 
   #createVersionChecker(): VersionChecker {
-    const { real, virtual } = this.cluster;
+    const { virtual } = this.cluster;
     return new VersionChecker({
       source: () => this.link.versions,
       standby: this.standby.versions,
-      members: real,
+      members: () => serversOf(this.cluster),
       raiseClusterVersion: version =>
         this.node.add(clusterVersionRequest(version, requestId(virtual[0].id))),
       report: error => this.#context.errors.report(error),
@@ -543,11 +555,12 @@ export class ReplicaSession {
   #createNode(record: LeaderRecord | undefined, seeder: Seeder): StandbyNode {
     const { config, logger, errors } = this.#context;
     const { cluster, storage, election } = this.options;
-    const [{ id }, ...others] = cluster.virtual;
+    const [{ id }] = cluster.virtual;
     return new StandbyNode({
       id,
-      others: others.map(other => other.id),
-      members: cluster.real,
+      ...nodeMembers(() => this.cluster),
+      changeMembers: data => void this.changes.propose(data),
+      isChangingMembers: () => this.changes.isBusy,
       record,
       ...election,
       write: next => this.#writeRecord(next, record),

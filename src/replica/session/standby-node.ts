@@ -2,7 +2,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Leader } from '../core/leader.ts';
-import { encodeRemoval, FIRST_RETRY_MS, LeadershipTransfer } from '../core/leadership-transfer.ts';
+import { FIRST_RETRY_MS, LeadershipTransfer } from '../core/leadership-transfer.ts';
 import { ReadResponses } from '../core/read-responses.ts';
 import type {
   Claim,
@@ -19,7 +19,7 @@ import {
   type SnapshotSupplyOptions,
 } from '../seeding/snapshot-supply.ts';
 import { Cleanup, type CleanupOptions } from './cleanup.ts';
-import { LeaderSteps } from './leader-steps.ts';
+import { LeaderSteps, type LeaderStepsOptions } from './leader-steps.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';
 
 const TICK_MS = 50;
@@ -35,7 +35,11 @@ export interface StandbyNodeOptions
     CleanupOptions,
     ClientRequestsOptions,
     Pick<LeaderOptions, 'holdsTakeover'>,
-    Pick<RunReaderOptions, 'onCompaction' | 'guardsOf'> {
+    Pick<LeaderStepsOptions, 'departing'>,
+    Pick<RunReaderOptions, 'onCompaction' | 'guardsOf' | 'isMember'> {
+  /** The real members, until `setMembers`. */
+  readonly voters: readonly bigint[];
+  readonly nonVoters: readonly bigint[];
   readonly record: LeaderRecord | undefined;
   readonly claim?: Claim | undefined;
   readonly write: (record: LeaderRecord) => Promise<void>;
@@ -85,24 +89,21 @@ export class StandbyNode {
   #leadershipTransfer: LeadershipTransfer | undefined;
 
   constructor(options: StandbyNodeOptions) {
-    const { id, others, members, record, claim, holdsTakeover, log, guardsOf, onCompaction } =
-      options;
+    const { id, voters, nonVoters, record, claim, holdsTakeover } = options;
     this.#options = options;
-    const ids = members.map(member => member.id);
     this.leader = new Leader({
       id,
-      members: ids,
+      members: voters,
+      nonVoters,
       record,
       claim,
       holdsTakeover,
       random: Math.random,
     });
-    const memberIds = [id, ...others, ...ids];
-    this.#runs = new RunReader({ log, memberIds, guardsOf, onCompaction });
+    this.#runs = new RunReader(options);
     this.#snapshots = new SnapshotSupply(options, this.leader, {
       stepped: this.stepped,
       handleReady: ready => this.#handleReady(ready),
-      isChangingMembers: () => this.isChangingMembers,
       fail: error => this.#fail(error),
     });
     this.#cleanup = new Cleanup(options, this.leader, {
@@ -119,7 +120,7 @@ export class StandbyNode {
       snapshots: this.#snapshots,
       handleReady: ready => this.#handleReady(ready),
       holdWrites: () => this.holdWrites(),
-      isTransferringLeadership: () => this.#leadershipTransfer !== undefined,
+      isTransferringLeadership: () => this.isTransferringLeadership,
       startLeadershipTransfer: successor => this.#startLeadershipTransfer(successor),
     });
   }
@@ -156,6 +157,11 @@ export class StandbyNode {
     this.requests.disconnected(id);
   }
 
+  /** See `Leader.setMembers`. */
+  setMembers(voters: readonly bigint[], nonVoters: readonly bigint[]): void {
+    this.#handleReady(this.leader.setMembers(voters, nonVoters));
+  }
+
   /** True if the member has proposed a NOSPACE alarm since it connected. */
   wantsSpaceAlarm(id: bigint): boolean {
     return this.requests.wantsSpaceAlarm(id);
@@ -176,9 +182,17 @@ export class StandbyNode {
     this.#isClaimRefused = true;
   }
 
-  /** True while a membership change may be in progress. */
-  get isChangingMembers(): boolean {
-    return this.requests.isChangingMembers;
+  /** True if the members can serve linearizable reads, which need the source and a quorum. */
+  get servesReads(): boolean {
+    const { leader } = this;
+    if (leader.hasEndedReplication || this.isWithholdingHeartbeats) return false;
+    const following = leader.voters.filter(({ id }) => leader.isFollowing(id));
+    return 2 * following.length > leader.voters.length;
+  }
+
+  /** True once a real member leads, or is about to. */
+  get isTransferringLeadership(): boolean {
+    return this.#leadershipTransfer !== undefined;
   }
 
   /**
@@ -202,12 +216,24 @@ export class StandbyNode {
     if (!this.isWithholdingHeartbeats) this.#handleReady(this.leader.add(data));
   }
 
-  /** Does nothing once replication has ended, because a switchover then adds its next learner. */
-  removeLearner(id: bigint): void {
+  /** Like `add`, for changes that affect no voter. Does nothing once replication has ended. */
+  addChanges(changes: readonly Uint8Array[]): void {
     if (this.leader.hasEndedReplication || this.isWithholdingHeartbeats) return;
-    const { logger, requestId } = this.#options;
-    logger.info({ member_id: id.toString(16) }, 'removing the former learner from the standby');
-    this.#handleReady(this.leader.add([encodeRemoval(id, requestId())], EntryType.ConfChange));
+    this.#handleReady(this.leader.add(changes, EntryType.ConfChange));
+  }
+
+  /** Injects an entry, and waits until it is committed. Returns false if the leadership ends first. */
+  async commit(data: Uint8Array, type: number): Promise<boolean> {
+    const { leader } = this;
+    let index: number | undefined;
+    const isCommitted = (): boolean => {
+      index ??= leader.indexOf(data);
+      return index !== undefined && leader.commit >= index;
+    };
+    this.#handleReady(leader.add([data], type));
+    const { signal } = this.#options;
+    await this.stepped.until(() => isCommitted() || !leader.acceptsEntries, { signal });
+    return isCommitted();
   }
 
   /** See `Leader.omit`. */
@@ -231,15 +257,15 @@ export class StandbyNode {
    */
   #startLeadershipTransfer(successor: bigint | undefined): void {
     if (this.#leadershipTransfer !== undefined) return;
-    const { id, others, requestId, logger } = this.#options;
+    const { id, departing, requestId, logger } = this.#options;
     const { isLeading, lastPosition: end } = this.leader;
     // The term of a failed campaign may be higher than the real leader's term, whose messages would
     // then be ignored.
     const term = isLeading ? this.leader.term : 0;
     this.#leadershipTransfer = new LeadershipTransfer({
       id,
-      size: this.#options.members.length,
-      others,
+      size: this.leader.voters.length,
+      others: departing(),
       end,
       term,
       successor,

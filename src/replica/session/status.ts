@@ -69,10 +69,11 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
         code,
         text,
       })),
-      members: leader.members.map(({ id, state, match }) => ({
+      members: leader.members.map(({ id, isVoter, state, match }) => ({
         id: id.toString(16),
         state,
         index: match,
+        ...(!isVoter && { non_voting: true }),
         ...transferStatus(session.sender.transferTo(id)),
       })),
     },

@@ -15,7 +15,7 @@ interface VersionCheckerOptions {
   readonly source: () => readonly string[];
   readonly standby: StandbyLink['versions'];
   /** The real members of the standby. */
-  readonly members: readonly Member[];
+  readonly members: () => readonly Member[];
   /**
    * Called when the standby's cluster version can be raised, and on every check until it has been.
    */
@@ -45,7 +45,7 @@ export class VersionChecker {
 
   /** True if all standby members check permissions in nested transactions. */
   get standbyChecksNested(): boolean {
-    return allAuthorizeNestedTxns(this.#standbyVersions, this.#options.members.length);
+    return allAuthorizeNestedTxns(this.#standbyVersions, this.#options.members().length);
   }
 
   /** Checks the versions that both clusters last reported. Call it every few seconds. */
@@ -64,7 +64,7 @@ export class VersionChecker {
       const text = `the source runs ${sourceVersions.join(', ')} and the standby runs ${standbyVersions.join(', ')}`;
       report(new SyncerError('STANDBY_RELEASE_DIFFERS', text));
     }
-    if (standbyVersions.length < members.length || standby.body === undefined) return;
+    if (standbyVersions.length < members().length || standby.body === undefined) return;
     const current = parseVersionResponse(standby.body).cluster;
     const next = current ? newClusterVersion(current, standbyVersions) : undefined;
     if (next !== undefined) raiseClusterVersion(next);
@@ -73,6 +73,8 @@ export class VersionChecker {
   /** The etcd versions of the standby members that have reported one. */
   get #standbyVersions(): readonly string[] {
     const { standby, members } = this.#options;
-    return members.map(({ id }) => standby.versionOf(id)).filter(version => version !== undefined);
+    return members()
+      .map(({ id }) => standby.versionOf(id))
+      .filter(version => version !== undefined);
   }
 }

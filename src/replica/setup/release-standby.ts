@@ -125,6 +125,10 @@ async function requireReleasable(
     );
   if (hasPromotionMark(survey.listed))
     throw refused('the standby is being promoted: finish that with `etcd-syncer promote`');
+  if (survey.unstarted !== undefined)
+    throw refused(
+      `the standby would have no quorum without its member at ${namesOf([survey.unstarted])}: start etcd-syncer, and start or remove that member first`,
+    );
   const listener = await findListener(survey, signal);
   if (listener !== undefined)
     throw refused(

@@ -17,6 +17,7 @@ import {
   hasSameMembers,
   isOwnLearner,
   requireDistinctIdSuffixes,
+  unstartedIn,
   virtualName,
 } from '../cluster/standby-cluster.ts';
 import { oldestMinorVersion } from '../cluster/versions.ts';
@@ -66,6 +67,7 @@ export async function planSwitchover(
   using sourcePeers = await openPeerClient(peerFilesOf(config), logger);
   using standbyPeers = await openPeerClient(standbyFilesOf(config), logger);
   const isSourceLive = (await session.link.readIndex(READ_INDEX_TIMEOUT_MS, signal)) !== undefined;
+  const listProblem = isSourceLive && (await problemOf(() => session.changes.settle()));
   const [source, standby] = await Promise.all([
     surveyMembers(
       'source',
@@ -80,8 +82,8 @@ export async function planSwitchover(
       'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
     ...source.problems,
     ...standby.problems,
-    standby.members.some(isOwnLearner) &&
-      'the former learner is still being removed from the standby: try again in a few seconds',
+    listProblem,
+    ...standby.members.map(member => joiningProblem(member, session)),
     ...replicationProblems(session),
     ...planProblems(instances, plan, source.members),
     await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
@@ -141,7 +143,8 @@ function planOf(
       learner: { ...asLearner, id: learner.memberId },
     },
     standby: {
-      ...cluster,
+      clusterId: cluster.clusterId,
+      virtual: cluster.virtual,
       // The session's list dates from before the members published their client URLs.
       real: cluster.real.map(known => standbyMembers.find(({ id }) => id === known.id) ?? known),
       learner: { ...asLearner, id: newMemberId() },
@@ -208,6 +211,18 @@ export async function surveyMembers(
   if (!agreed.every(list => hasSameMembers(list, members)))
     problems.push(`the ${side}'s membership is changing: try again when that has finished`);
   return { members: withAttributes([...members, ...others.values()], lists.flat()), problems };
+}
+
+function joiningProblem(member: Member, { cluster }: ReplicaSession): string | false {
+  const id = member.id.toString(16);
+  if (isOwnLearner(member))
+    return 'the former learner is still being removed from the standby: try again in a few seconds';
+  if (member.isLearner)
+    return `the standby has a learner, ${id}, and may not admit etcd-syncer's: promote or remove it`;
+  return (
+    member.id === unstartedIn(cluster)?.id &&
+    `standby member ${id} has not finished starting: wait for it, or remove it`
+  );
 }
 
 function replicationProblems(session: ReplicaSession): readonly (string | false)[] {

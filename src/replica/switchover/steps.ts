@@ -13,6 +13,7 @@ import { identityOf } from '../../storage/data-dir/identity.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { Adopter } from '../adoption/adopter.ts';
 import { isOwn, ledBy } from '../cluster/own-members.ts';
+import { hasSameMembers, serversOf } from '../cluster/standby-cluster.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { isForeignChange } from '../core/adoption.ts';
 import { claimOf, claimRecord } from '../core/claim.ts';
@@ -169,7 +170,11 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   /** Stops the source, and returns the end of its log (../core/fence.ts). */
   async #fence(signal: AbortSignal): Promise<Position> {
     const { node, link, log } = this.#session;
+    // This also stops further membership changes at the standby.
     node.holdWrites();
+    const { changes, cluster } = this.#session;
+    if (changes.isBusy || !hasSameMembers(serversOf(cluster), this.plan.standby.real))
+      throw new SyncerError('SWITCHOVER_FAILED', "the standby's members have changed");
     const deadlineMs = performance.now() + FENCE_TIMEOUT_MS;
     const last = (): Position => ({ index: log.lastIndex, term: log.lastTerm });
     for (;;) {

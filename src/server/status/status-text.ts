@@ -88,9 +88,9 @@ function formatTable(status: Status, { columns }: Terminal): string {
     ...sourceRows(status),
     ['destination', describeDestination(status)],
     ...(replica?.members ?? []).map(
-      ({ id, state, index, snapshot }): Row => [
+      ({ id, state, index, snapshot, non_voting }): Row => [
         `  ${id}`,
-        `${state}, ${snapshot ? describeSnapshot(snapshot) : `at ${index}`}`,
+        `${state}, ${snapshot ? describeSnapshot(snapshot) : `at ${index}`}${non_voting ? ', not voting' : ''}`,
       ],
     ),
     ['to rejoin', describeRejoin(status)],

@@ -90,6 +90,8 @@ interface ReplicaStatus {
      */
     readonly state: string;
     readonly index: number;
+    /** True for a learner, and for a second member that has not finished starting. */
+    readonly non_voting?: boolean;
     /** Present while a snapshot is being sent to the member. */
     readonly snapshot?: SnapshotProgress;
   }[];

@@ -279,7 +279,7 @@ function blockedFault({ destination, replica }: Status): Fault {
       action: `Check the destination: \`etcdctl --endpoints=${destination.endpoint || 'DESTINATION'} endpoint status --cluster\`. Replication resumes automatically.`,
     };
   }
-  const { members } = replica;
+  const members = replica.members.filter(({ non_voting }) => !non_voting);
   const away = members.filter(({ state }) => state === 'away');
   return 2 * away.length >= members.length
     ? {
@@ -476,7 +476,7 @@ function assessPassive(status: Status): Assessment {
 }
 
 function assessPromoting({ promotion, replica }: Status): Assessment {
-  const members = replica?.members ?? [];
+  const members = replica?.members.filter(({ non_voting }) => !non_voting) ?? [];
   const away = members.filter(({ state }) => state === 'away').map(({ id }) => id);
   // The members also disconnect for the last moment of a promotion, when they have every entry.
   const isStuck = replica !== undefined && (!replica.leading || replica.committed < replica.index);

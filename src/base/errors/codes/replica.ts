@@ -191,9 +191,9 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_CHANGE_REFUSED: {
     what: 'etcd-syncer refused a membership change at the standby.',
-    why: 'The message gives the reason. Besides its etcd servers, the standby has virtual members, which are ports of etcd-syncer. They must remain the majority, so that etcd-syncer stays the leader.',
+    why: 'The message gives the reason. Besides its etcd servers, the standby has virtual members, which are ports of etcd-syncer. They must remain the majority, so that etcd-syncer stays the leader, and most of the etcd servers must be running after the change. etcdctl reports every refusal as "can only promote a learner member".',
     action:
-      'To replace an etcd server, remove the old member before you add the new one ("Replace a member" in docs/replica-mode.md). Never remove a virtual member: in `etcdctl member list`, those have peer URLs that lead to etcd-syncer\'s --standby-listen-peer-urls. No other membership change is possible while the cluster is a standby. Replication is not affected.',
+      'Follow the message, and repeat the command. Change one member at a time, and start a new member before you add the next. etcd-syncer adds and removes virtual members itself, so never change those: in `etcdctl member list`, their names begin with etcd-syncer-of. Replication is not affected.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
