@@ -42,7 +42,12 @@ export const MIRROR_MODE = { name: 'mirror mode', isSyncer: true, start: startMi
 export const SYNCER = { ...MIRROR_MODE, name: 'etcd-syncer' };
 export const WATCH_SOURCE = { ...SYNCER, start: startWatchSource };
 export const REPLICA_MODE = { name: 'replica mode', isSyncer: true, start: startReplicaMode };
-export const LEARNER = { name: 'native learner', isSyncer: false, start: startLearner };
+export const LEARNER = { name: 'native learner', isSyncer: false, start: startLearners };
+/** As many learners as a standby has members. The source needs `learnerFlags`. */
+export const LEARNERS: Contender = {
+  ...LEARNER,
+  start: (options, source, proxies) => startLearners(options, source, proxies, options.members),
+};
 export const FOLLOWER = { name: 'native follower', isSyncer: false, start: startFollower };
 export const MAKE_MIRROR = { name: 'make-mirror', isSyncer: false, start: startMakeMirror };
 
@@ -163,33 +168,45 @@ function sourceArgs(source: EtcdCluster, { peerUrl }: Syncer, proxies: Proxies):
   ];
 }
 
-/** Starts an etcd member as a learner of the source. */
-async function startLearner(
+/** The flags that let a cluster have this many learners. More than one needs etcd 3.6. */
+export function learnerFlags(count: number): string[] {
+  return count > 1 ? [`--max-learners=${count}`] : [];
+}
+
+/** Starts etcd members as learners of the source, all at once. A peer proxy serves only one. */
+async function startLearners(
   _options: ScenarioOptions,
   source: EtcdCluster,
   proxies: Proxies = {},
+  count = 1,
 ): Promise<Replica> {
-  const [client, peer] = [await freePort(), await freePort()];
-  const advertised = through(proxies.peer, `http://127.0.0.1:${peer}`);
-  await addLearner(source, advertised);
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-bench-learner-'));
-  const members = source.members.map(({ name, advertisedPeerUrl: url }) => `${name}=${url}`);
-  const member = new EtcdMember('learner', source.programs.etcd, dir, client, peer, [
-    `--initial-cluster=${[...members, `learner=${advertised}`].join()}`,
-    `--initial-advertise-peer-urls=${advertised}`,
-    '--initial-cluster-state=existing',
-    LARGE_QUOTA,
-  ]);
+  const cluster = source.members.map(({ name, advertisedPeerUrl: url }) => `${name}=${url}`);
+  const learners: EtcdMember[] = [];
+  for (let i = 0; i < count; i += 1) {
+    const [name, client, peer] = [`learner${i}`, await freePort(), await freePort()];
+    const advertised = through(proxies.peer, `http://127.0.0.1:${peer}`);
+    await addLearner(source, advertised);
+    cluster.push(`${name}=${advertised}`);
+    learners.push(new EtcdMember(name, source.programs.etcd, dir, client, peer, [
+      `--initial-advertise-peer-urls=${advertised}`,
+      '--initial-cluster-state=existing',
+      LARGE_QUOTA,
+      ...learnerFlags(count),
+    ]));
+  }
   const startedMs = nowMs();
-  member.start();
+  for (const learner of learners) learner.start([`--initial-cluster=${cluster.join()}`]);
+  const { pid, clientUrl } = learners[0] as EtcdMember;
   return {
-    pid: member.pid,
+    pid,
     startedMs,
     members: [],
-    readUrl: member.clientUrl,
-    expectEqual: () => expectSameKeys(source.endpoints[0] ?? '', member.clientUrl),
+    learners,
+    readUrl: clientUrl,
+    expectEqual: () => expectSameKeys(source.endpoints[0] ?? '', clientUrl),
     async [Symbol.asyncDispose]() {
-      await member.stop('SIGKILL');
+      await Promise.all(learners.map(learner => learner.stop('SIGKILL')));
       rmSync(dir, { recursive: true, force: true });
       await removeAddedMembers(source);
     },
@@ -202,7 +219,7 @@ async function startFollower(
   source: EtcdCluster,
   proxies?: Proxies,
 ): Promise<Replica> {
-  const learner = await startLearner(options, source, proxies);
+  const learner = await startLearners(options, source, proxies);
   try {
     await untilReplicated(source, learner);
     const [id = ''] = await addedMemberIds(source);

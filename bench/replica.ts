@@ -12,6 +12,8 @@ import { until } from './until.ts';
 export interface Replica extends Running {
   /** The members of the destination or standby. A native etcd member has none. */
   readonly members: readonly EtcdMember[];
+  /** The processes of a native contender, which are measured together. */
+  readonly learners?: readonly EtcdMember[];
   /** The client URL that serves the replicated data. */
   readonly readUrl: string;
   /** Throws unless the copy equals the source. The last write must have arrived. */
@@ -23,7 +25,8 @@ export interface SyncerReplica extends Replica {
 }
 
 export function meterOf(source: EtcdCluster, replica: Replica): Meter {
-  return new Meter({ replica: replica.pid, destination: pidsOf(replica), source: pidsOf(source) });
+  const pids = replica.learners?.map(({ pid }) => pid) ?? replica.pid;
+  return new Meter({ replica: pids, destination: pidsOf(replica), source: pidsOf(source) });
 }
 
 /** An unused key. Writes are replicated in order, so its arrival implies all earlier writes. */

@@ -1,12 +1,13 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ByteString } from '../../src/base/model/bytes.ts';
+import { compareVersions } from '../../test/kit/binaries-types.ts';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { FaultLink } from '../../test/kit/fault-link.ts';
 import { Uplink } from '../../test/kit/uplink.ts';
 import { encodeBulkTxn } from '../bulk-load.ts';
 import { startSource } from '../clusters.ts';
-import { type Contender, LEARNER, type Proxies, REPLICA_MODE } from '../contenders.ts';
+import { type Contender, LEARNERS, learnerFlags, type Proxies, REPLICA_MODE } from '../contenders.ts';
 import { benchKey, benchValue, forEachNumber, RawClient } from '../raw-client.ts';
 import { meterOf, verify } from '../replica.ts';
 import { rounds, selectVariants } from '../rounds.ts';
@@ -24,7 +25,6 @@ const AGEING_PUTS = 7_000;
 const SHORT_LOG = '--snapshot-count=1000';
 const WRITE_INTERVAL_MS = 50;
 const HEALTH_INTERVAL_MS = 1_000;
-const MEMBERS = 3;
 const LAST_KEY = '/seeded' as ByteString;
 
 interface Setting {
@@ -35,13 +35,13 @@ interface Setting {
 }
 
 const SETTINGS: readonly Setting[] = [
-  { name: '2 GB', megabytes: 2_000 },
+  { name: '1 GB', megabytes: 1_000 },
   { name: '100 MB at 20 Mbit/s and 80 ms', megabytes: 100, link: { mbit: 20, roundTripMs: 80 } },
 ];
 
 export const replicaSeeding: Scenario = {
   name: 'replica-seeding',
-  what: 'Initial copy in replica mode to three members, under writes and health checks, compared with one native learner that joins the same source.',
+  what: 'Initial copy in replica mode, under writes and health checks, compared with as many native learners as the standby has members.',
   compared: ['seconds_s'],
   run,
 };
@@ -59,15 +59,19 @@ async function run(options: ScenarioOptions): Promise<void> {
       sourceClient.set({ delayMs, uplinks: { answers: out, requests: back } });
       peer.set({ delayMs, uplinks: { answers: back, requests: out } });
     }
-    const variants = [REPLICA_MODE, LEARNER].map(contender => ({
+    // Several learners would each fetch the database over the link, and etcd-syncer only once.
+    const members = link ? 1 : options.members;
+    const variants = [REPLICA_MODE, LEARNERS].map(contender => ({
       name: `${name}: ${contender.name}`,
       isSyncer: contender.isSyncer,
-      baselines: contender.isSyncer ? [`${name}: ${LEARNER.name}`] : [],
-      measure: (run: ScenarioOptions): Promise<Figures> => seed(run, contender, source, proxies),
+      baselines: contender.isSyncer ? [`${name}: ${LEARNERS.name}`] : [],
+      measure: (run: ScenarioOptions): Promise<Figures> => seed({ ...run, members }, contender, source, proxies),
     }));
     if (selectVariants(options, variants).length === 0) continue;
+    if (members > 1 && compareVersions(options.source.line, '3.6') < 0)
+      throw new Error('etcd allows only one learner before 3.6: add --source 3.6 --destination 3.6');
     const single = { ...options, members: 1 };
-    await using source = await startSource(single, [SHORT_LOG], proxies.sourcePeers);
+    await using source = await startSource(single, [SHORT_LOG, ...learnerFlags(members)], proxies.sourcePeers);
     options.progress(`filling the source with ${megabytes * options.scale} MB`);
     await fill(source, megabytes * 1e6 * options.scale);
     await rounds(options, variants);
@@ -91,9 +95,9 @@ async function seed(
 ): Promise<Figures> {
   const [endpoint = ''] = source.endpoints;
   const before = await snapshotsSent(endpoint);
-  await using replica = await contender.start({ ...options, members: MEMBERS }, source, proxies);
+  await using replica = await contender.start(options, source, proxies);
   const meter = meterOf(source, replica);
-  const urls = [...new Set([replica.readUrl, ...replica.members.map(each => each.clientUrl)])];
+  const urls = (replica.learners ?? replica.members).map(each => each.clientUrl);
   const seconds_s = await timeUntilServed(source, urls);
   const used = meter.read();
   await verify(source, replica);
