@@ -7,6 +7,7 @@ import { WireError } from '../etcd/wire/cursor.ts';
 import { SnapshotMessageParser } from '../etcd/wire/snapshot-message-parser.ts';
 import { type Message, MessageType } from '../etcd/wire/types.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
+import { WriteBehind } from '../storage/snapshot/write-behind.ts';
 
 /**
  * A sender that is silent for this long is disconnected. Time spent writing to the local disk does
@@ -98,13 +99,18 @@ export async function receiveSnapshot(
   }
 }
 
+interface OpenFile {
+  readonly handle: FileHandle;
+  readonly writer: WriteBehind;
+}
+
 /** Writes the body of one snapshot request to disk. */
 class SnapshotBody {
   readonly #options: SnapshotReceiverOptions;
   readonly #path: string;
   readonly #parser: SnapshotMessageParser;
   #message: Message | undefined;
-  #file: FileHandle | undefined;
+  #file: OpenFile | undefined;
   #bytes = 0;
   /** The file size up to which free disk space has been checked. */
   #spaceCheckedBytes = 0;
@@ -130,15 +136,15 @@ class SnapshotBody {
 
   async finish(): Promise<ReceivedSnapshot> {
     if (this.#message === undefined) throw new WireError('not a snapshot message', 0);
-    const file = await this.#openFile();
-    await checkDatabase(file, this.#bytes);
-    await file.sync();
+    const { handle, writer } = await this.#openFile();
+    await writer.end();
+    await checkDatabase(handle, this.#bytes);
     return { message: this.#message, file: this.#path, bytes: this.#bytes };
   }
 
   /** Idempotent. */
   async close(): Promise<void> {
-    await this.#file?.close();
+    await this.#file?.handle.close();
   }
 
   async remove(): Promise<void> {
@@ -160,9 +166,9 @@ class SnapshotBody {
     if (this.#bytes > this.#options.maxSnapshotBytes) {
       throw new Error(`the snapshot exceeds the limit of ${this.#options.maxSnapshotBytes} bytes`);
     }
-    const file = await this.#openFile();
+    const { writer } = this.#file ?? (await this.#openFile());
     if (this.#bytes > this.#spaceCheckedBytes) await this.#checkDiskSpace();
-    await file.writeFile(chunk);
+    await writer.write(chunk);
   }
 
   async #checkDiskSpace(): Promise<void> {
@@ -172,11 +178,12 @@ class SnapshotBody {
     this.#spaceCheckedBytes = this.#bytes + SPACE_CHECK_BYTES;
   }
 
-  async #openFile(): Promise<FileHandle> {
+  async #openFile(): Promise<OpenFile> {
     if (this.#file === undefined) {
       await mkdir(this.#options.dir, { recursive: true, mode: 0o700 });
       // Opened for reading too, for the check. Only the owner has access.
-      this.#file = await open(this.#path, 'wx+', 0o600);
+      const handle = await open(this.#path, 'wx+', 0o600);
+      this.#file = { handle, writer: new WriteBehind(handle) };
     }
     return this.#file;
   }

@@ -44,15 +44,18 @@ export class BlockFile {
     if (start + length > this.bytes) {
       throw snapshotDamaged(this.path, undefined, `the file ends before byte ${start + length}`);
     }
-    const number = Math.floor(start / BLOCK_BYTES);
-    const at = start - number * BLOCK_BYTES;
-    if (at + length > BLOCK_BYTES) {
+    if (length > READ_AHEAD * BLOCK_BYTES) {
       const bytes = Buffer.allocUnsafeSlow(length);
       await readExactly(this.path, this.#handle, [bytes], start);
       return bytes;
     }
-    const block = await this.#block(number);
-    return block.subarray(at, at + length);
+    // Most blocks have been read ahead, and copying them costs far less than another read.
+    const parts: Buffer[] = [];
+    for (let at = start - (start % BLOCK_BYTES); at < start + length; at += BLOCK_BYTES) {
+      const block = await this.#block(at / BLOCK_BYTES);
+      parts.push(block.subarray(Math.max(start - at, 0), start + length - at));
+    }
+    return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts);
   }
 
   async #block(number: number): Promise<Buffer> {

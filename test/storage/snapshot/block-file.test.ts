@@ -71,6 +71,13 @@ describe('a block file', () => {
     expect(slow.reads).toBeLessThan(8);
   });
 
+  test('reads each block once when the ranges span blocks', async () => {
+    const slow = new SlowFile(64, Number.MAX_SAFE_INTEGER);
+    const file = slow.blockFile();
+    for (let i = 0; i < 63; i += 1) await file.read(i * BLOCK_BYTES + 4_096, BLOCK_BYTES);
+    expect(slow.bytesRead).toBe(slow.data.length);
+  });
+
   test('evicts the least recently used blocks', async () => {
     const slow = new SlowFile(300, Number.MAX_SAFE_INTEGER);
     const file = slow.blockFile();
