@@ -1,4 +1,5 @@
 import { execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
@@ -9,6 +10,7 @@ import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { Folder } from '../storage/snapshot/file.ts';
+import { succeed } from './operator.ts';
 
 const DELETED = 'a-deleted-secret';
 
@@ -69,4 +71,14 @@ test.each(['3.5', '3.6', '3.7'])('etcd %s works with a patched database', async 
   await put('after', 10, 'defrag');
   await pair.untilEqual();
   expect(syncer.output.match(/sending snapshot to standby member/g)).toHaveLength(1);
+
+  // A failover cancels watches with a patch to the standby's own database.
+  const standby = new Etcd3({ hosts: member.clientUrl });
+  onTestFinished(() => standby.close());
+  const cancelled = once(await standby.watch().key('key0').create(), 'error');
+  const keys = await client.getAll().prefix('key').strings();
+  await source.members[0]?.stop('SIGKILL');
+  await succeed(pair, 'promote', '--accept-loss');
+  await cancelled;
+  expect(await standby.getAll().prefix('key').strings()).toEqual(keys);
 });
