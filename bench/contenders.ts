@@ -188,12 +188,14 @@ async function startLearners(
     const advertised = through(proxies.peer, `http://127.0.0.1:${peer}`);
     await addLearner(source, advertised);
     cluster.push(`${name}=${advertised}`);
-    learners.push(new EtcdMember(name, source.programs.etcd, dir, client, peer, [
-      `--initial-advertise-peer-urls=${advertised}`,
-      '--initial-cluster-state=existing',
-      LARGE_QUOTA,
-      ...learnerFlags(count),
-    ]));
+    learners.push(
+      new EtcdMember(name, source.programs.etcd, dir, client, peer, [
+        `--initial-advertise-peer-urls=${advertised}`,
+        '--initial-cluster-state=existing',
+        LARGE_QUOTA,
+        ...learnerFlags(count),
+      ]),
+    );
   }
   const startedMs = nowMs();
   for (const learner of learners) learner.start([`--initial-cluster=${cluster.join()}`]);

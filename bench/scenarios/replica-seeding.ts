@@ -7,7 +7,13 @@ import { FaultLink } from '../../test/kit/fault-link.ts';
 import { Uplink } from '../../test/kit/uplink.ts';
 import { encodeBulkTxn } from '../bulk-load.ts';
 import { startSource } from '../clusters.ts';
-import { type Contender, LEARNERS, learnerFlags, type Proxies, REPLICA_MODE } from '../contenders.ts';
+import {
+  type Contender,
+  LEARNERS,
+  learnerFlags,
+  type Proxies,
+  REPLICA_MODE,
+} from '../contenders.ts';
 import { benchKey, benchValue, forEachNumber, RawClient } from '../raw-client.ts';
 import { meterOf, verify } from '../replica.ts';
 import { rounds, selectVariants } from '../rounds.ts';
@@ -65,13 +71,20 @@ async function run(options: ScenarioOptions): Promise<void> {
       name: `${name}: ${contender.name}`,
       isSyncer: contender.isSyncer,
       baselines: contender.isSyncer ? [`${name}: ${LEARNERS.name}`] : [],
-      measure: (run: ScenarioOptions): Promise<Figures> => seed({ ...run, members }, contender, source, proxies),
+      measure: (run: ScenarioOptions): Promise<Figures> =>
+        seed({ ...run, members }, contender, source, proxies),
     }));
     if (selectVariants(options, variants).length === 0) continue;
     if (members > 1 && compareVersions(options.source.line, '3.6') < 0)
-      throw new Error('etcd allows only one learner before 3.6: add --source 3.6 --destination 3.6');
+      throw new Error(
+        'etcd allows only one learner before 3.6: add --source 3.6 --destination 3.6',
+      );
     const single = { ...options, members: 1 };
-    await using source = await startSource(single, [SHORT_LOG, ...learnerFlags(members)], proxies.sourcePeers);
+    await using source = await startSource(
+      single,
+      [SHORT_LOG, ...learnerFlags(members)],
+      proxies.sourcePeers,
+    );
     options.progress(`filling the source with ${megabytes * options.scale} MB`);
     await fill(source, megabytes * 1e6 * options.scale);
     await rounds(options, variants);

@@ -113,3 +113,12 @@ test('a damaged page among the keys is found before anything is sent', async () 
   const writing = writeStandbyDatabase(folder.path('written'), { file }, IDENTITY, signal);
   await expect(writing).rejects.toMatchObject({ code: 'SNAPSHOT_DAMAGED' });
 });
+
+test("a patch is not applied to another snapshot that has taken its file's name", async () => {
+  using folder = new Folder();
+  const file = folder.write(randomSnapshot(2, 0));
+  const { signal } = new AbortController();
+  const written = await writeStandbyDatabase(folder.path('written'), { file }, IDENTITY, signal);
+  folder.write(randomSnapshot(2, 0.5));
+  await expect(readDatabase(written).next()).rejects.toThrow('replaced after it was verified');
+});

@@ -1,3 +1,4 @@
+import type { FileHandle } from 'node:fs/promises';
 import { notBbolt, snapshotDamaged } from './errors.ts';
 
 /*
@@ -30,8 +31,21 @@ export interface Meta {
   readonly transaction: bigint;
 }
 
+/** Tells apart the states of a database, and the databases of different members. */
+export function versionOf({ transaction, root, highWater }: Meta | RawMeta): string {
+  return `${transaction}-${root}-${highWater}`;
+}
+
 /** Reads from the file. Returns fewer bytes, or none, at the end of the file. */
 export type ReadAt = (start: number, length: number) => Promise<Buffer>;
+
+export function readerOf(handle: FileHandle): ReadAt {
+  return async (start, length) => {
+    const buffer = Buffer.alloc(length);
+    const { bytesRead } = await handle.read(buffer, 0, length, start);
+    return buffer.subarray(0, bytesRead);
+  };
+}
 
 /**
  * Returns the valid meta page with the higher transaction ID (DB.meta). After a crash during a
@@ -44,9 +58,9 @@ export async function readMeta(file: string, bytes: number, readAt: ReadAt): Pro
   return checkMeta(file, await newestMeta(file, readAt), bytes);
 }
 
-/** Returns the transaction ID of the meta page that `readMeta` would choose. */
-export async function newestTransaction(file: string, readAt: ReadAt): Promise<bigint> {
-  return (await newestMeta(file, readAt)).transaction;
+/** Returns the version of the meta page that `readMeta` would choose. */
+export async function readVersion(file: string, readAt: ReadAt): Promise<string> {
+  return versionOf(await newestMeta(file, readAt));
 }
 
 async function newestMeta(file: string, readAt: ReadAt): Promise<RawMeta> {

@@ -1,6 +1,7 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { readExactly } from './block-file.ts';
-import { META_PAGES } from './meta.ts';
+import { snapshotDamaged } from './errors.ts';
+import { META_PAGES, readerOf, readVersion } from './meta.ts';
 import type { TreePages } from './tree-pages.ts';
 
 /** A multiple of every page size. */
@@ -32,6 +33,8 @@ export async function* readDatabase({
   if (base === undefined) return yield* readRange(path, file, 0, bytes);
   await using baseFile = await open(base.path, 'r');
   const { tree } = base;
+  if ((await readVersion(base.path, readerOf(baseFile))) !== tree.version)
+    throw snapshotDamaged(base.path, undefined, 'the file was replaced after it was verified');
   const [start, end] = [META_PAGES * tree.pageSize, tree.end * tree.pageSize];
   yield* readRange(path, file, 0, start);
   let page = META_PAGES;

@@ -1,10 +1,12 @@
-import { META_PAGES, type Meta } from './meta.ts';
+import { META_PAGES, type Meta, versionOf } from './meta.ts';
 import type { KeyBounds, Page } from './page.ts';
 import { PageSet } from './page-set.ts';
 
 /** The pages of one bucket's tree, as collected by `Database.leaves`. */
 export class TreePages {
   readonly pageSize: number;
+  /** The `versionOf` the file that the tree was read from. */
+  readonly version: string;
   readonly #pages: PageSet;
   #root: number | undefined;
   #count = 0;
@@ -12,9 +14,10 @@ export class TreePages {
   #leafDepth: number | undefined;
   #isRegular = true;
 
-  constructor({ pageSize, highWater }: Meta) {
-    this.pageSize = pageSize;
-    this.#pages = new PageSet(highWater);
+  constructor(meta: Meta) {
+    this.pageSize = meta.pageSize;
+    this.version = versionOf(meta);
+    this.#pages = new PageSet(meta.highWater);
   }
 
   /** undefined for an inline bucket, which has no pages. */

@@ -105,7 +105,8 @@ export class SnapshotSender {
 
   /** A file in use keeps its member list. The recipient gets the later changes from the log. */
   #writeOnce(snapshot: StoredSnapshot, identity: StandbyIdentity): Written {
-    const key = `${snapshot.file} ${identity.position.index} ${identity.position.term}`;
+    const { index, term } = identity.position;
+    const key = [snapshot.file, snapshot.keyPages?.version, index, term].join();
     const written = this.#written?.key === key ? this.#written : undefined;
     if (
       written &&

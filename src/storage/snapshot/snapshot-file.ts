@@ -5,7 +5,7 @@ import type { Alarm, AuthState, LeaseRecord, MembershipState } from '../../base/
 import { BlockFile } from '../../etcd/bbolt/block-file.ts';
 import { type Bucket, Database, type Direction } from '../../etcd/bbolt/database.ts';
 import { notBbolt, readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
-import { newestTransaction, type ReadAt, readMeta } from '../../etcd/bbolt/meta.ts';
+import { readerOf, readMeta, readVersion, versionOf } from '../../etcd/bbolt/meta.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import type { PageSet } from '../../etcd/bbolt/page-set.ts';
 import { TreePages } from '../../etcd/bbolt/tree-pages.ts';
@@ -270,22 +270,14 @@ export class SnapshotFile implements KeySnapshot {
    * consistent.
    */
   async #checkUnchanged(): Promise<void> {
-    const newest = await newestTransaction(this.path, readerOf(this.#handle));
-    if (newest === this.#database.meta.transaction) return;
+    const newest = await readVersion(this.path, readerOf(this.#handle));
+    if (newest === versionOf(this.#database.meta)) return;
     throw snapshotDamaged(
       this.path,
       undefined,
       'the file changed while it was being read, so its etcd member is still running',
     );
   }
-}
-
-function readerOf(handle: FileHandle): ReadAt {
-  return async (start, length) => {
-    const buffer = Buffer.alloc(length);
-    const { bytesRead } = await handle.read(buffer, 0, length, start);
-    return buffer.subarray(0, bytesRead);
-  };
 }
 
 const SMALL_BUCKETS: ReadonlySet<ByteString> = new Set(
