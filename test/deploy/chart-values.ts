@@ -89,6 +89,27 @@ export const CLUSTERS = {
     },
     secrets: [],
   },
+  adopted: {
+    values: { mode: 'replica', source: 'http://a:2379', destination: 'http://c:2379' },
+    secrets: [],
+  },
+  adoptedHa: {
+    values: {
+      mode: 'replica',
+      ...HTTPS,
+      replicas: 2,
+      advertise: '$(POD_NAME).standby.example',
+      loadBalancer: { enabled: true },
+      tls: {
+        source: { secret: 'source-tls' },
+        destination: { secret: 'standby-tls' },
+        peer: { issuer: { name: 'source' } },
+        standbyPeer: { issuer: { name: 'standby' } },
+      },
+      networkPolicy: { members: MEMBERS, standbyMembers: STANDBY_MEMBERS },
+    },
+    secrets: ['source-tls', 'standby-tls'],
+  },
   replica: {
     values: { mode: 'replica', source: 'http://a:2379', standby: { peers: ['http://s0:2380'] } },
     secrets: [],

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect } from 'vitest';
 import { type LoadedConfig, loadSettings } from '../../src/config/load.ts';
+import { portOf } from '../../src/config/virtual-urls.ts';
 import { containerOf, find, type Resource, temporaryFolder } from './helm.ts';
 
 /** The configuration that one pod of a release receives. */
@@ -38,4 +39,15 @@ export function loadPod({ file, variables }: Pod): LoadedConfig & {
   writeFileSync(path, file.join('\n'));
   const environment = { ...variables, ETCD_SYNCER_CONFIG: path };
   return { ...loadSettings({}, environment), environment };
+}
+
+/**
+ * The ports of the program's virtual members, in ascending order. With a manual standby, the chart
+ * opens those for a switchover only if its values ask for them.
+ */
+export function virtualPortsOf(pod: Pod): number[] {
+  const { managesStandby, standbyListenPeerUrls, switchoverListenPeerUrls } = loadPod(pod).config;
+  const switches = managesStandby || pod.file.includes('switchover-listen-peer-urls:');
+  const urls = [...standbyListenPeerUrls, ...(switches ? switchoverListenPeerUrls : [])];
+  return urls.map(portOf).sort((a, b) => a - b);
 }

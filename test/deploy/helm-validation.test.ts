@@ -21,6 +21,8 @@ const EXPECTED = {
   watch: { source: 'watch', mode: 'mirror', ha: true },
   zookeeperQuorum: { source: 'zookeeper', ensemble: ['zk1:2888', 'zk2:2889'], ha: true },
   zookeeperClient: { source: 'zookeeper', ensemble: [], ha: false },
+  adopted: { mode: 'replica', ha: true, managesStandby: true, derivesVirtualUrls: true },
+  adoptedHa: { mode: 'replica', ha: true, managesStandby: true, derivesVirtualUrls: true },
   replica: { source: 'raft', mode: 'replica', ha: false },
   replicaHa: { source: 'raft', mode: 'replica', ha: true },
   replicaHaSwitchover: { source: 'raft', mode: 'replica', ha: true },

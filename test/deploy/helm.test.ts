@@ -15,7 +15,7 @@ import {
   type Resource,
   render,
 } from './helm.ts';
-import { loadPod, podOf } from './helm-pod.ts';
+import { loadPod, podOf, virtualPortsOf } from './helm-pod.ts';
 
 const SECRET_KEYS = ['ca.crt', 'tls.crt', 'tls.key', 'token'];
 
@@ -142,14 +142,11 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
       const { config } = loadPod(podOf(all));
       const { ports, livenessProbe, readinessProbe } = containerOf(all);
       const learner = config.source === 'raft' ? config.listenPeerUrls : [];
-      expect(ports.map(({ containerPort }) => containerPort)).toEqual(
-        [
-          ...learner,
-          ...config.standbyListenPeerUrls,
-          ...config.switchoverListenPeerUrls,
-          config.httpListen,
-        ].map(portOf),
-      );
+      expect(ports.map(({ containerPort }) => containerPort)).toEqual([
+        ...learner.map(portOf),
+        ...virtualPortsOf(podOf(all)),
+        portOf(config.httpListen),
+      ]);
 
       const services = all.filter(({ kind }) => kind === 'Service').map(({ spec }) => spec);
       for (const { name, containerPort } of ports) {
@@ -181,10 +178,13 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
         config.sourceClientEndpoints,
         config.destEndpoints,
         config.standbyPeers,
-        // The other pods have the same virtual member ports.
-        config.ha ? [...config.standbyListenPeerUrls, ...config.switchoverListenPeerUrls] : [],
+        config.managesStandby ? config.listenPeerUrls : [],
       ].flat();
-      expect(new Set(egressPorts(all))).toEqual(new Set([2379, 2380, ...dialed.map(portOf)]));
+      // The other pods have the same virtual member ports.
+      const ofPods = config.ha ? virtualPortsOf(podOf(all)) : [];
+      expect(new Set(egressPorts(all))).toEqual(
+        new Set([2379, 2380, ...dialed.map(portOf), ...ofPods]),
+      );
     },
   );
 
@@ -383,6 +383,7 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
       sourceKind: null,
       mode: null,
       zookeeper: null,
+      maintenance: null,
       standby: null,
       tls: { ...values.tls, standbyPeer: null },
       networkPolicy: { ...values.networkPolicy, enabled: null, standbyMembers: null },
@@ -482,7 +483,7 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
     ['replicaTls', { replicas: 2 }, /Use `loadBalancer`/],
     ['replicaHa', { standby: { peers: ['http://s0:2380'], advertise: 'a' } }, /Put \$\(POD_NAME\)/],
     ['replica', { sourceKind: 'watch' }, /needs sourceKind: raft/],
-    ['replica', { standby: { peers: [] } }, /standby.peers: replica mode needs/],
+    ['replica', { standby: { peers: [] } }, /destination is required/],
     ['replica', { standby: { peers: ['s0:2380'] } }, /standby.peers/],
     ['replica', { standby: { peers: ['https://s0:2380'] } }, /set tls.standbyPeer/],
     ['replica', { tls: { standbyPeer: { secret: 'a' } } }, /would not be used/],

@@ -13,6 +13,8 @@ export const HELM = findProgram('HELM_BIN', ['helm']);
 type Labels = Readonly<Record<string, string>>;
 
 export interface Container {
+  readonly command?: readonly string[];
+  readonly args?: readonly string[];
   readonly env: readonly { readonly name: string; readonly value?: string }[];
   readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
   readonly ports: readonly { readonly name: string; readonly containerPort: number }[];

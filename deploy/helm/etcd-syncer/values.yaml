@@ -1,7 +1,7 @@
 # Without TLS, three values are enough:
 #   helm install etcd-syncer deploy/helm/etcd-syncer \
 #     --set source=http://10.0.0.1:2379 --set destination=http://standby-etcd:2379 --set advertise=10.1.0.9
-# See docs/install.md for more, and docs/choosing.md for the sources and modes.
+# For replica mode, add `--set mode=replica`. See docs/install.md for more, and docs/choosing.md for the sources and modes.
 
 # How the source is read: raft, watch or zookeeper. Defaults to `config.source`, then raft.
 sourceKind: ''
@@ -10,19 +10,21 @@ mode: ''
 
 # The source's client URL, or a list of them. For ZooKeeper, the quorum ports of all servers: [zk1:2888, zk2:2888, zk3:2888].
 source: ''
-# Client URLs of the destination. Optional in replica mode, where only `check` and `probe` use them.
+# Client URLs of the destination. In replica mode, a new, empty cluster, which etcd-syncer adopts as the standby.
 destination: ''
 # Raft source: the host name or address at which the source's members reach a pod on port 2390. With several pods, include
 # $(POD_NAME), which expands to the pod's name. Defaults to the pod's DNS name, for a source in this Kubernetes cluster.
+# With an adopted standby, both clusters use it, on ports 2390 to 2402 (see `config.virtual-member-ports`). The standby stores it.
 advertise: ''
 
 zookeeper:
   # Client ports, [zk1:2181], for `check` and `probe`. If `source` is empty, replication uses them too, with one pod only.
   clientEndpoints: []
 
-# Replica mode.
+# Replica mode with a manual standby, whose --initial-cluster lists the virtual members. An adopted standby needs none of this.
 standby:
   # Peer URLs of the standby's n real members. The pods share at least n + 1 virtual members, on ports 2480 and up.
+  # Setting this selects a manual standby, unless `config.virtual-member-ports` is set too. `destination` is then optional.
   peers: []
   # The host name or address at which the real members reach those ports. It becomes part of their --initial-cluster and cannot
   # be changed later. Defaults to the Service NAME-standby-peer, for a standby in this Kubernetes cluster. With several pods, it
@@ -33,7 +35,7 @@ standby:
     enabled: false
     annotations: {}
 
-# Replica mode: ports for `etcd-syncer switchover` and `failback`. See docs/switchover.md.
+# Manual standby: ports for `etcd-syncer switchover` and `failback`. See docs/switchover.md.
 switchover:
   # The number of the source's voting members, n. The pods then share at least n + 1 more ports, 2580 and up, and there can be at
   # most n + 1 pods. 0 disables switchovers.
@@ -59,8 +61,12 @@ image:
 imagePullSecrets: []
 
 # The number of pods. One is active, and another takes over if it fails. Must be at most 1 if ZooKeeper is read through its
-# client ports. In replica mode, choose it before you create the standby, which stores each pod's address.
+# client ports. With a manual standby, choose it before you create the standby, which stores each pod's address.
 replicas: 1
+
+# Stops replication, but keeps the pods with their volumes and addresses. Use it to `kubectl exec` the commands that need a
+# stopped service, such as `etcd-syncer adopt` and `etcd-syncer leave`.
+maintenance: false
 
 # Memory limit. The Node.js heap gets five eighths of it. The memory-mapped state file does not have to fit. See docs/sizing.md.
 memoryMiB: 1024
@@ -103,7 +109,7 @@ tls:
     # that does not name the address the connection comes from. Behind NAT, add the addresses of the gateway or the nodes.
     names: []
     addresses: []
-  # Replica mode: peer connections to the standby, if `standby.peers` are https URLs. If unset, `peer` is used for both clusters.
+  # Replica mode: peer connections to the standby, if its peer URLs are https. If unset, `peer` is used for both clusters.
   standbyPeer:
     secret: ''
     issuer: {}
@@ -113,7 +119,7 @@ tls:
 # The cluster's DNS domain, as it appears in reverse lookups of pod addresses.
 clusterDomain: cluster.local
 
-# Raft source: a Service of type LoadBalancer for each pod, for a source that cannot reach the pods. `advertise` is its address.
+# Raft source: a Service of type LoadBalancer for each pod, for members that cannot reach the pods. `advertise` is its address.
 loadBalancer:
   enabled: false
   # $(POD_NAME) is expanded here too: `external-dns.alpha.kubernetes.io/hostname: $(POD_NAME).standby.example`.

@@ -2,7 +2,7 @@
 The program's configuration, and what the other templates derive from it.
 
 `helm upgrade --reuse-values` does not add the defaults of a newer chart. So sourceKind, mode, zookeeper, standby, switchover, tls.standbyPeer,
-networkPolicy.enabled and networkPolicy.standbyMembers may be missing, and every template has to allow for that.
+maintenance, networkPolicy.enabled and networkPolicy.standbyMembers may be missing, and every template has to allow for that.
 */}}
 
 {{- define "sourceKind" -}}
@@ -13,7 +13,24 @@ networkPolicy.enabled and networkPolicy.standbyMembers may be missing, and every
 {{ .Values.mode | default (.Values.config).mode | default "mirror" | lower }}
 {{- end }}
 
-{{/* Not empty if replica mode runs with ha. For use by "options", which cannot depend on "deployment". */}}
+{{- define "standbyPeers" -}}
+{{ include "items" (get (.Values.config | default dict) "standby-peers" | default (.Values.standby).peers) }}
+{{- end }}
+
+{{/*
+How the standby gets its virtual members. Empty in mirror mode.
+  adopted: etcd-syncer adds them to an ordinary cluster, at the learner's host and on ports from one range.
+  manual:  the operator lists them in its --initial-cluster, with hosts and ports from `standby` and `switchover`.
+*/}}
+{{- define "standbyKind" -}}
+{{- if eq (include "mode" .) "replica" }}
+{{- $hasPeers := include "standbyPeers" . | fromJsonArray }}
+{{- $hasRange := get (.Values.config | default dict) "virtual-member-ports" }}
+{{- if and $hasPeers (not $hasRange) }}manual{{ else }}adopted{{ end }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if a manual standby is led with ha. For use by "options", which cannot depend on "deployment". */}}
 {{- define "wantsHa" -}}
 {{ if or (gt (int .Values.replicas) 1) (include "isTrue" (.Values.config).ha | eq "true") }}true{{ end }}
 {{- end }}
@@ -22,7 +39,6 @@ networkPolicy.enabled and networkPolicy.standbyMembers may be missing, and every
 {{- define "options" -}}
 {{- $given := .Values.config | default dict }}
 {{- $kind := include "sourceKind" . }}
-{{- $isMirror := eq (include "mode" .) "mirror" }}
 {{- $scheme := include "scheme" . }}
 {{- if ne $kind "raft" }}
 source: {{ $kind }}
@@ -67,17 +83,30 @@ peer-key-file: /tls/peer/tls.key
 {{- end }}
 # Kubernetes restarts a pod whatever its exit code. After a promotion, the pod stays up to watch the old source.
 after-promote: true
-{{- if $isMirror }}
+{{- if eq (include "mode" .) "replica" }}
+mode: replica
+{{- with include "standbyPeers" . | fromJsonArray }}
+standby-peers: {{ toJson . }}
+{{- end }}
+{{- if include "secretOf" (dict "root" . "side" "standbyPeer") }}
+standby-peer-trusted-ca-file: /tls/standby-peer/ca.crt
+standby-peer-cert-file: /tls/standby-peer/tls.crt
+standby-peer-key-file: /tls/standby-peer/tls.key
+{{- end }}
+{{- end }}
+
 {{- $endpoints := ternary (get $given "source-endpoints") .Values.source (hasKey $given "source-endpoints") }}
-{{- if or (ne $kind "zookeeper") $endpoints }}
+{{- if eq (include "standbyKind" .) "manual" }}
+{{ include "manualStandbyOptions" . }}
+{{- else if or (ne $kind "zookeeper") $endpoints }}
 # Enabled even for one pod, so that more can be added at any time.
 ha: true
 {{- end }}
+{{- end }}
 
-{{- else }}
-mode: replica
-{{- $peers := include "items" (get $given "standby-peers" | default (.Values.standby).peers) | fromJsonArray }}
-standby-peers: {{ toJson $peers }}
+{{- define "manualStandbyOptions" -}}
+{{- $scheme := include "scheme" . }}
+{{- $peers := include "standbyPeers" . | fromJsonArray }}
 {{- $pods := max 1 .Values.replicas }}
 {{- if gt $pods 1 }}
 ha: true
@@ -101,12 +130,6 @@ switchover-{{ $flag }}-peer-urls:
 {{- end }}
 {{- end }}
 {{- end }}
-{{- if include "secretOf" (dict "root" . "side" "standbyPeer") }}
-standby-peer-trusted-ca-file: /tls/standby-peer/ca.crt
-standby-peer-cert-file: /tls/standby-peer/tls.crt
-standby-peer-key-file: /tls/standby-peer/tls.key
-{{- end }}
-{{- end }}
 {{- end }}
 
 {{/* The configuration file: the chart's options, overridden by `config`. */}}
@@ -121,19 +144,26 @@ on ports, Services and notes as the chart's own value for it.
 {{- define "deployment" -}}
 {{- $config := include "config" . | fromYaml }}
 {{- $kind := include "sourceKind" . }}
-{{- $isReplicaMode := eq (include "mode" .) "replica" }}
+{{- $isAdopted := eq (include "standbyKind" .) "adopted" }}
+{{- $isManual := eq (include "standbyKind" .) "manual" }}
 sourceKind: {{ $kind }}
-isReplicaMode: {{ $isReplicaMode }}
+isReplicaMode: {{ or $isAdopted $isManual }}
+hasAdoptedStandby: {{ $isAdopted }}
+hasManualStandby: {{ $isManual }}
 hasLearner: {{ eq $kind "raft" }}
 isHa: {{ include "isTrue" $config.ha }}
 sourceEndpoints: {{ include "items" (get $config "source-endpoints") }}
 clientEndpoints: {{ include "items" (get $config "source-client-endpoints") }}
 destEndpoints: {{ include "items" (get $config "dest-endpoints") }}
 standbyPeers: {{ include "items" (get $config "standby-peers") }}
-switchoverPorts: {{ include "portsOf" (dict "addresses" (ternary (get $config "switchover-listen-peer-urls") "" $isReplicaMode) "default" 80) }}
+{{- if $isAdopted }}
+{{- $range := get $config "virtual-member-ports" | default "2391-2402" | toString }}
+portRange: {{ quote $range }}
+rangePorts: {{ include "virtualMemberPorts" $range }}
+{{- else if $isManual }}
+switchoverPorts: {{ include "portsOf" (dict "addresses" (get $config "switchover-listen-peer-urls") "default" 80) }}
 switchoverScheme: {{ ternary "https" "http" (include "items" (get $config "switchover-listen-peer-urls") | contains "https://") }}
 virtualMembers:
-{{- if $isReplicaMode }}
 {{- range include "items" (get $config "standby-listen-peer-urls") | fromJsonArray }}
   - scheme: {{ splitList ":" . | first }}
     port: {{ trimSuffix "/" . | splitList ":" | last }}

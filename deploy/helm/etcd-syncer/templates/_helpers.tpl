@@ -41,7 +41,8 @@ $(POD_NAME).{{ include "name" . }}-peer.{{ .Release.Namespace }}.svc
 pods, each has its own, so it contains $(POD_NAME). */}}
 {{- define "standbyHost" -}}
 {{- $standby := .Values.standby | default dict }}
-{{- if $standby.advertise }}{{ $standby.advertise }}
+{{- if eq (include "standbyKind" .) "adopted" }}{{ include "advertised" . }}
+{{- else if $standby.advertise }}{{ $standby.advertise }}
 {{- else if (include "deployment" . | fromYaml).isHa }}{{ include "podHost" . }}
 {{- else if not ($standby.loadBalancer).enabled }}{{ include "name" . }}-standby-peer.{{ .Release.Namespace }}.svc
 {{- end }}
@@ -51,12 +52,38 @@ pods, each has its own, so it contains $(POD_NAME). */}}
 With several pods, each has its own, so it contains $(POD_NAME). */}}
 {{- define "switchoverHost" -}}
 {{- $switchover := .Values.switchover | default dict }}
-{{- if include "wantsHa" . }}
+{{- if eq (include "standbyKind" .) "adopted" }}{{ include "advertised" . }}
+{{- else if include "wantsHa" . }}
 {{- if or $switchover.sourceMembers (get (.Values.config | default dict) "switchover-listen-peer-urls") }}
 {{- $switchover.advertise | default (include "advertised" .) }}
 {{- end }}
 {{- else if $switchover.sourceMembers }}
 {{- $switchover.advertise | default (printf "%s-switchover.%s.svc" (include "name" .) .Release.Namespace) }}
+{{- end }}
+{{- end }}
+
+{{/* The ports in a range such as 2391-2402, as a JSON array. Like the program, it skips the learner's port. */}}
+{{- define "virtualMemberPorts" -}}
+{{- $ports := list }}
+{{- if regexMatch `^[1-9]\d{0,4}-\d{1,5}$` . }}
+{{- $ends := splitList "-" . }}
+{{- $ports = untilStep (first $ends | atoi) (last $ends | atoi | add1 | int) 1 }}
+{{- end }}
+{{- if or (lt (len $ports) 4) (gt (len $ports) 64) (gt (last $ports | int) 65535) (has 9380 $ports) }}
+{{- fail "config.virtual-member-ports must be a range of 4 to 64 ports, such as 2391-2402, without the HTTP port 9380" }}
+{{- end }}
+{{- without $ports 2390 | toJson }}
+{{- end }}
+
+{{/* The ports of a Service at the learner's host. Takes the "deployment". */}}
+{{- define "peerServicePorts" -}}
+- name: peer
+  port: 2390
+  targetPort: peer
+{{- range .rangePorts }}
+- name: virtual-{{ . }}
+  port: {{ . }}
+  targetPort: virtual-{{ . }}
 {{- end }}
 {{- end }}
 

@@ -7,7 +7,10 @@
 {{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.clientEndpoints "default" 2181 "isClient" true) | fromJsonArray) }}
 {{- else if $deployment.isReplicaMode }}
 {{- $ports = concat $ports (include "portsOf" (dict "addresses" $deployment.standbyPeers "default" 2380) | fromJsonArray) }}
-{{- if $deployment.isHa }}
+{{- if $deployment.hasAdoptedStandby }}
+{{- /* A pod tries its own URLs before it asks a member to connect to them. */}}
+{{- $ports = concat $ports (list 2390) $deployment.rangePorts }}
+{{- else if $deployment.isHa }}
 {{- range $deployment.virtualMembers }}{{ $ports = append $ports (int .port) }}{{ end }}
 {{- $ports = concat $ports $deployment.switchoverPorts }}
 {{- end }}
@@ -22,12 +25,22 @@ spec:
     matchLabels: {{- include "selector" $ | nindent 6 }}
   policyTypes: [Ingress, Egress]
   ingress:
-    {{- if $deployment.hasLearner }}
+    {{- if $deployment.hasAdoptedStandby }}
+    # The clusters swap roles in a switchover, and the pods find each other at the virtual members' ports.
+    - ports:
+        - port: peer
+        {{- range $deployment.rangePorts }}
+        - port: virtual-{{ . }}
+        {{- end }}
+      from: {{- concat (.members | default list) (.standbyMembers | default list) | toYaml | nindent 8 }}
+        - podSelector:
+            matchLabels: {{- include "selector" $ | nindent 14 }}
+    {{- else if $deployment.hasLearner }}
     - ports:
         - port: peer
       from: {{- toYaml .members | nindent 8 }}
     {{- end }}
-    {{- if $deployment.isReplicaMode }}
+    {{- if $deployment.hasManualStandby }}
     - ports:
         {{- range $i, $_ := $deployment.virtualMembers }}
         - port: standby-{{ $i }}

@@ -16,14 +16,12 @@ metadata:
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   clusterIP: None
-  # The source's members must reach the pod before it can become ready.
+  # etcd members and the other pods must reach a pod before it can become ready.
   publishNotReadyAddresses: true
   selector: {{- include "selector" . | nindent 4 }}
   ports:
     {{- if $deployment.hasLearner }}
-    - name: peer
-      port: 2390
-      targetPort: peer
+    {{- include "peerServicePorts" $deployment | nindent 4 }}
     {{- else }}
     - name: http
       port: 9380
@@ -44,7 +42,7 @@ spec:
     - name: http
       port: 9380
       targetPort: http
-{{- if and $deployment.isReplicaMode (not $deployment.isHa) }}
+{{- if and $deployment.hasManualStandby (not $deployment.isHa) }}
 {{- $loadBalancer := (.Values.standby).loadBalancer | default dict }}
 ---
 # The virtual members. Their peer URLs are stored in the standby, so they need an address that outlives the pod.
@@ -110,9 +108,7 @@ spec:
     {{- include "selector" $ | nindent 4 }}
     statefulset.kubernetes.io/pod-name: {{ $pod }}
   ports:
-    - name: peer
-      port: 2390
-      targetPort: peer
+    {{- include "peerServicePorts" $deployment | nindent 4 }}
     {{- if $deployment.isHa }}
     {{- range $j, $member := $deployment.virtualMembers }}
     - name: standby-{{ $j }}

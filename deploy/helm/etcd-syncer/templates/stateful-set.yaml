@@ -61,7 +61,12 @@ spec:
         - name: etcd-syncer
           image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- if .Values.maintenance }}
+          # Idles, so that commands can use the pod's volume and ports. Process 1 ignores SIGTERM unless it has a handler.
+          command: [node, --eval, "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 60_000)"]
+          {{- else }}
           args: [run]
+          {{- end }}
           # Per-pod options. Set as variables, not flags, so that commands run with `kubectl exec` see them too.
           env:
             - name: POD_NAME
@@ -83,7 +88,7 @@ spec:
               value: {{ include "scheme" . }}://{{ include "podHost" . }}:9380
             - name: ETCD_SYNCER_HTTP_URL
               value: $(ETCD_SYNCER_REPLICA_URL)
-            {{- if $deployment.isReplicaMode }}
+            {{- if $deployment.hasManualStandby }}
             {{- $urls := list }}
             {{- range $deployment.virtualMembers }}
             {{- $urls = append $urls (printf "%s://%s:%v" .scheme (include "standbyHost" $) .port) }}
@@ -121,6 +126,10 @@ spec:
             - name: peer
               containerPort: 2390
             {{- end }}
+            {{- range $deployment.rangePorts }}
+            - name: virtual-{{ . }}
+              containerPort: {{ . }}
+            {{- end }}
             {{- range $i, $member := $deployment.virtualMembers }}
             - name: standby-{{ $i }}
               containerPort: {{ $member.port }}
@@ -131,6 +140,7 @@ spec:
             {{- end }}
             - name: http
               containerPort: 9380
+          {{- if not .Values.maintenance }}
           livenessProbe:
             httpGet:
               path: /livez
@@ -147,6 +157,7 @@ spec:
               scheme: {{ include "scheme" . | upper }}
             periodSeconds: 5
             timeoutSeconds: 5
+          {{- end }}
           resources:
             requests:
               cpu: {{ .Values.cpu }}

@@ -4,6 +4,8 @@
 {{- $standby := .Values.standby | default dict }}
 {{- $switchover := .Values.switchover | default dict }}
 {{- $policy := .Values.networkPolicy | default dict }}
+{{- $hasSwitchover := or $switchover.sourceMembers $switchover.advertise ($switchover.loadBalancer).enabled }}
+{{- $manualOnly := dict "switchover" $hasSwitchover "standby.advertise" $standby.advertise "standby.loadBalancer" ($standby.loadBalancer).enabled }}
 {{- $standbySecret := include "secretOf" (dict "root" . "side" "standbyPeer") }}
 
 {{- range $value, $flag := dict "sourceKind" "source" "mode" "mode" }}
@@ -30,6 +32,31 @@
 {{- if not $deployment.hasLearner }}
 {{- fail (printf "replica mode needs sourceKind: raft, not %s" $deployment.sourceKind) }}
 {{- end }}
+{{- if and (gt (int .Values.replicas) 1) (not $deployment.isHa) }}
+{{- fail "replicas: several pods need ha. Remove config.ha" }}
+{{- end }}
+{{- end }}
+
+{{- if $deployment.hasAdoptedStandby }}
+{{- range list "standby-listen" "standby-advertise" "switchover-listen" "switchover-advertise" }}
+{{- $_ := set $manualOnly (printf "config.%s-peer-urls" .) (get $config (printf "%s-peer-urls" .)) }}
+{{- end }}
+{{- range $value, $isSet := $manualOnly }}
+{{- if $isSet }}
+{{- fail (printf "%s applies only to a manual standby (standby.peers without config.virtual-member-ports). Remove it: an adopted standby uses `advertise` and `loadBalancer`, also for switchovers" $value) }}
+{{- end }}
+{{- end }}
+{{- if and (gt (int .Values.replicas) 1) (not (contains "$(POD_NAME)" (include "advertised" .))) }}
+{{- fail "advertise: with several pods, each needs its own address. Put $(POD_NAME) in it" }}
+{{- end }}
+{{- if and .Values.loadBalancer.enabled (not .Values.advertise) (not .Values.maintenance) }}
+{{- fail "advertise is required with a load balancer, because the standby stores it. If the address is not known yet, install with maintenance=true first" }}
+{{- end }}
+{{- if and (or $standbySecret (join "," $deployment.standbyPeers | contains "https://")) (eq (include "scheme" .) "http") }}
+{{- fail "tls.peer is required: the virtual members of an adopted standby use TLS only if the learner does. If only the standby's peers use TLS, set up a manual standby" }}
+{{- end }}
+
+{{- else if $deployment.hasManualStandby }}
 {{- if $deployment.isHa }}
 {{- if ($standby.loadBalancer).enabled }}
 {{- fail "standby.loadBalancer: with several pods (ha), each needs its own address. Use `loadBalancer`, which then serves the virtual members too" }}
@@ -58,11 +85,6 @@
 {{- fail "config.switchover-listen-peer-urls: together, the pods need one URL more than the source has voting members. Remove it to let the chart choose them" }}
 {{- end }}
 {{- end }}
-{{- else if gt (int .Values.replicas) 1 }}
-{{- fail "replicas: several pods need ha. Remove config.ha" }}
-{{- end }}
-{{- if not $deployment.standbyPeers }}
-{{- fail "standby.peers: replica mode needs the peer URLs of the standby's real members" }}
 {{- end }}
 {{- if le (mul (len $deployment.virtualMembers) (max 1 .Values.replicas)) (len $deployment.standbyPeers) }}
 {{- fail "config.standby-listen-peer-urls: replica mode needs one URL more than the standby has real members. Remove it to let the chart choose them" }}
@@ -83,14 +105,16 @@
 {{- if and $switchover.sourceMembers (ne $isTls (eq (include "scheme" .) "https")) }}
 {{- fail "switchover: both clusters will use the learner's port, so set tls.peer if and only if standby.peers are https URLs" }}
 {{- end }}
+
 {{- else }}
-{{- $replicaOnly := dict "switchover" (or $switchover.sourceMembers $switchover.advertise ($switchover.loadBalancer).enabled) "standby.peers" $standby.peers "standby.advertise" $standby.advertise "standby.loadBalancer" ($standby.loadBalancer).enabled }}
-{{- range $value, $isSet := merge $replicaOnly (dict "tls.standbyPeer" $standbySecret "networkPolicy.standbyMembers" $policy.standbyMembers) }}
+{{- $replicaOnly := dict "standby.peers" $standby.peers "tls.standbyPeer" $standbySecret "networkPolicy.standbyMembers" $policy.standbyMembers }}
+{{- range $value, $isSet := merge $replicaOnly $manualOnly }}
 {{- if $isSet }}{{ fail (printf "%s needs mode: replica" $value) }}{{ end }}
 {{- end }}
-{{- if not $deployment.destEndpoints }}
-{{- fail "destination is required: set it to the client URLs of the standby cluster" }}
 {{- end }}
+
+{{- if not (or $deployment.destEndpoints (and $deployment.hasManualStandby $deployment.standbyPeers)) }}
+{{- fail "destination is required: set it to the client URLs of the standby cluster" }}
 {{- end }}
 
 {{- /* An ingress rule with an empty `from` would admit everyone. */}}
