@@ -24,6 +24,8 @@ export interface Action {
   /** The stage in which the generator picks it (default: any), and the stage that it leads to. */
   readonly from?: Stage;
   readonly to?: Stage;
+  /** It is skipped after a fault, or during another operation. */
+  readonly needsHealthyPair?: true;
   appliesTo?(conditions: Conditions): boolean;
   /** If false, the step is skipped. */
   isPossible?(world: World, step: Step): boolean;
@@ -32,4 +34,8 @@ export interface Action {
 
 export function isReplica({ mode }: Conditions): boolean {
   return mode === 'replica';
+}
+
+export function isAdopted(conditions: Conditions): boolean {
+  return isReplica(conditions) && conditions.setup === 'adopted';
 }

@@ -14,6 +14,8 @@ import type { World } from './world.ts';
  */
 
 const FENCE_WATCH_MS = 8_000;
+/** Only a released standby ever has this key. */
+export const RELEASED_KEY = '/released';
 
 /** While the faults last. */
 export async function checkUnderFaults(world: World): Promise<void> {
@@ -32,6 +34,20 @@ export async function checkRecovered(world: World): Promise<void> {
   await world.eventually('the pair to converge after a write', () => assertConverged(world));
   await checkLedger(world);
   if (world.isFenced) await checkFence(world.standby);
+}
+
+/** A release leaves two ordinary, independent clusters, and the standby keeps its data. */
+export async function checkReleased(world: World): Promise<void> {
+  const { sites, primary, standby, clients } = world;
+  for (const member of standby.members)
+    await world.eventually(`${member.name} to accept a write`, () => member.put(RELEASED_KEY, ''));
+  await world.eventually('two independent clusters', async () => {
+    for (const site of sites) await assertMemberLists(site, []);
+    const missing = clients.ledger.missingAtStandby(await standby.any.keys());
+    ok(missing.length === 0, `the released standby has lost ${missing.slice(0, 3)}`);
+    const isForwarded = (await primary.any.keys()).some(({ key }) => String(key) === RELEASED_KEY);
+    ok(!isForwarded, "the released standby's write has reached the primary");
+  });
 }
 
 /** Outside an operation, the primary depends on nothing but a majority of its own members. */
@@ -143,7 +159,7 @@ async function assertConverged(world: World): Promise<void> {
   await assertSettled(world);
   const { primary, standby, isPromoted, isReplica } = world;
   await assertMemberLists(primary, isPromoted ? [] : ['learner']);
-  if (!isPromoted) await assertMemberLists(standby, world.virtualUrls(standby));
+  if (!isPromoted) await assertMemberLists(standby, await expectedVirtualUrls(world));
   const contentsOf = async (member: Member): Promise<string> => {
     if (isReplica) return await hashOf(member.server);
     return (await member.keys()).map(({ key, value, lease }) => `${key}=${value} ${lease}`).join();
@@ -157,6 +173,28 @@ async function assertConverged(world: World): Promise<void> {
       `the verdict is green, but ${member.name} has other data than ${primary.any.name}${detail}`,
     );
   }
+}
+
+/** Where etcd-syncer chooses the virtual members, this asserts that its choice is a valid one. */
+async function expectedVirtualUrls(world: World): Promise<readonly string[]> {
+  const { standby, instances } = world;
+  if (!world.isReplica) return [];
+  if (world.isManual) return world.manualUrls(standby);
+  const listed = await standby.virtualUrls();
+  const shares = instances.map(instance =>
+    [...new Set(listed)].filter(url => instance.advertises(url)),
+  );
+  ok(
+    shares.every(urls => urls.length > 0),
+    `an instance has no virtual member among [${listed}]`,
+  );
+  // They are the majority, with one spare at most.
+  const { length } = standby.members;
+  ok(
+    [1, 2].includes(listed.length - length),
+    `${length} members have the virtual members [${listed}]`,
+  );
+  return shares.flat();
 }
 
 /** @param others 'learner', or the peer URL of each virtual member */
@@ -176,10 +214,7 @@ async function assertMemberLists(site: Site, others: readonly string[]): Promise
       },
     );
     const actual = listed.sort().join(', ');
-    ok(
-      actual === expected,
-      `the verdict is green, but ${server.name} lists [${actual}] instead of [${expected}]`,
-    );
+    ok(actual === expected, `${server.name} lists [${actual}] instead of [${expected}]`);
   }
 }
 

@@ -1,11 +1,14 @@
 import { ok } from 'node:assert/strict';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { membersListedBy } from '../../kit/peer-port.ts';
 import type { Program } from '../../kit/program.ts';
+import type { Member } from './member.ts';
 import type { World } from './world.ts';
 
 /** A fault can hold up a command until it is repaired, so the operator stops watching. */
 const WATCH_MS = 15_000;
 const POLL_MS = 15;
+const KILL_POLL_MS = 5;
 const REPEAT_MS = 1_000;
 
 export interface Attempt {
@@ -31,7 +34,7 @@ export async function attempt(
   });
   const [name = ''] = args;
   const logStart = instance.syncer.output.length;
-  const command = instance.command(args);
+  const command = instance.command([...args, '--json']);
   const operation = { name, command, isDone: false };
   world.episode.operation = operation;
   const isAtPhase = async (): Promise<boolean> => {
@@ -80,6 +83,36 @@ export async function insist(
     ok(outcome === 'refused' ? mayRefuse : outcome !== 'waiting', reasonOf(command));
     return last;
   });
+}
+
+/** Returns false if the command has ended first. */
+async function killWhen(
+  command: Program,
+  isDue: (command: Program) => Promise<boolean>,
+): Promise<boolean> {
+  while (command.isRunning && !(await isDue(command))) await sleep(KILL_POLL_MS);
+  return (await command.kill()) === null;
+}
+
+/** Kills a command at its first step, repeats it up to the second, and so on. */
+export async function killAtEachStep(
+  start: () => Program,
+  steps: readonly string[],
+): Promise<void> {
+  for (const i of steps.keys()) {
+    await killWhen(start(), async ({ stderr }) =>
+      steps.slice(i).some(name => stderr.includes(`"step":"${name}`)),
+    );
+  }
+}
+
+/** Kills and repeats a command whenever it has added or removed a member, until it ends. */
+export async function killAtEachChange(start: () => Program, { server }: Member): Promise<void> {
+  const countMembers = async (): Promise<number> => (await membersListedBy(server)).length;
+  for (let isKilled = true; isKilled; ) {
+    const before = await countMembers();
+    isKilled = await killWhen(start(), async () => (await countMembers()) !== before);
+  }
 }
 
 function reasonOf({ stdout, stderr }: Program): string {

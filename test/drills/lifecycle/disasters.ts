@@ -1,8 +1,7 @@
 import { ok } from 'node:assert/strict';
-import { setTimeout as sleep } from 'node:timers/promises';
-import { membersListedBy } from '../../kit/peer-port.ts';
 import { Program } from '../../kit/program.ts';
 import { type Action, isReplica } from './action.ts';
+import { killAtEachChange, killAtEachStep } from './commands.ts';
 import { switchClients } from './failover.ts';
 import { ROOT } from './member.ts';
 import { untilListening } from './procedures.ts';
@@ -11,8 +10,6 @@ import type { World } from './world.ts';
 
 /* What an operator does when a whole site is lost, and etcd-syncer with it. */
 
-const POLL_MS = 5;
-/** `killed` kills the command at its first step, repeats it up to the second, and so on. */
 const STYLES = ['once', 'twice', 'killed'];
 const STEPS = {
   replica: ['skipping', 'resetting', 'releasing'],
@@ -31,18 +28,20 @@ export const STANDBY_ONLY: Action = {
   async run(world, { args: [style, disks] }) {
     const { primary, standby, conditions, clients } = world;
     await loseSite(world, primary, standby);
-    const target = world.isReplica
-      ? ['--mode=replica', `--standby-peers=${standby.any.server.advertisedPeerUrl}`]
-      : [`--dest-endpoints=${standby.clientUrls}`];
+    const target = world.isManual
+      ? `--standby-peers=${standby.any.server.advertisedPeerUrl}`
+      : `--dest-endpoints=${standby.clientUrls}`;
     const login = { ETCD_SYNCER_DEST_USER: ROOT.name, ETCD_SYNCER_DEST_PASSWORD: ROOT.password };
-    const args = ['promote', '--accept-loss', '--standby-only', '--json', ...target];
+    const args = [
+      'promote',
+      '--accept-loss',
+      '--standby-only',
+      '--json',
+      `--mode=${conditions.mode}`,
+      target,
+    ];
     const start = (): Program => new Program(args, conditions.auth ? login : {});
-    for (const step of style === 'killed' ? STEPS[conditions.mode] : []) {
-      const later = STEPS[conditions.mode].slice(STEPS[conditions.mode].indexOf(step));
-      await killWhen(start(), async ({ stderr }) =>
-        later.some(name => stderr.includes(`"step":"${name}`)),
-      );
-    }
+    if (style === 'killed') await killAtEachStep(start, STEPS[conditions.mode]);
     const { code, stdout, stderr } = await bestOf(start, style);
     ok(code === 0, `promote --standby-only failed: ${stdout} ${stderr.slice(-400)}`);
     if (disks === 'lost') {
@@ -72,11 +71,7 @@ export const RELEASE: Action = {
     const { server } = primary.any;
     const start = (): Program =>
       new Program(['release', '--yes', `--source-peers=${server.advertisedPeerUrl}`]);
-    const countMembers = async (): Promise<number> => (await membersListedBy(server)).length;
-    for (let isKilled = style === 'killed'; isKilled; ) {
-      const before = await countMembers();
-      isKilled = await killWhen(start(), async () => (await countMembers()) !== before);
-    }
+    if (style === 'killed') await killAtEachChange(start, primary.any);
     const { code, stderr } = await bestOf(start, style);
     world.log(`  release: ${code === 0 ? 'done' : 'refused'}`);
     if (code === 0) {
@@ -99,15 +94,6 @@ async function loseSite(world: World, lost: Site, left: Site): Promise<void> {
   network.restore(left.name);
   if (!left.hasQuorum) left.start();
   await untilListening(world, left);
-}
-
-/** Returns false if the command has ended first. */
-async function killWhen(
-  command: Program,
-  isDue: (command: Program) => Promise<boolean>,
-): Promise<boolean> {
-  while (command.isRunning && !(await isDue(command))) await sleep(POLL_MS);
-  return (await command.kill()) === null;
 }
 
 /** Of two commands that run at once, one has to succeed. */

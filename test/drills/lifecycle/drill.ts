@@ -22,8 +22,11 @@ export const lifecycle: Drill = {
 
 async function runSeed(seed: number, options: DrillOptions, findings: Findings): Promise<void> {
   const given = parseLife(options.life);
-  const generated = generateLife(seed, options.episodes, given.conditions);
-  const life = given.steps.length > 0 ? { ...generated, steps: given.steps } : generated;
+  const isReplay = given.steps.length > 0;
+  // The replays of releases without adoption do not name a setup.
+  const fixed = isReplay ? { setup: 'manual' as const, ...given.conditions } : given.conditions;
+  const generated = generateLife(seed, options.episodes, fixed);
+  const life = isReplay ? { ...generated, steps: given.steps } : generated;
   const programs = releaseFor(options, seed);
   const name = `seed ${seed}, etcd ${programs.version}`;
   await findings.part(name, async () => {

@@ -68,8 +68,6 @@ async function noteFence(world: World): Promise<void> {
   const { standby: old } = world;
   if (!old.isComplete) return;
   await untilListening(world, old);
-  const lists = await Promise.all(old.members.map(member => old.others(member)));
-  world.isFenced ||= lists.every(
-    others => others.filter(({ isLearner }) => !isLearner).length > old.members.length,
-  );
+  const lists = await Promise.all(old.members.map(member => old.virtualUrls(member)));
+  world.isFenced ||= lists.every(urls => urls.length > old.members.length);
 }

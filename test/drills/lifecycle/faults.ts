@@ -98,7 +98,8 @@ export const FAULTS: readonly Action[] = [
     args: [POSITIONS],
     from: 'replicating',
     appliesTo: isReplica,
-    isPossible: world => mayLoseDisk(world) && world.standby.isComplete,
+    isPossible: world =>
+      mayLoseDisk(world) && world.standby.isComplete && !world.episode.isAdopting,
     async run(world, { args: [position] }) {
       world.episode.hasLostDisk = true;
       await replaceStandbyDisk(world, world.standby.at(Number(position)));

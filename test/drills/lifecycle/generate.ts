@@ -53,9 +53,11 @@ export function generateLife(
   };
 
   for (let episode = 0; episode < episodes; episode += 1) {
-    const faults = dice.pick([0, 0, 1, 1, 2]);
+    const faults = dice.pick([0, 0, 0, 1, 1, 2]);
     addFaults(faults);
-    if (faults === 0 || dice.chance(0.7)) addOperation(choose(OPERATIONS), faults > 0);
+    if (faults === 0) addOperation(choose(OPERATIONS), false);
+    else if (dice.chance(0.7))
+      addOperation(choose(OPERATIONS.filter(row => !row.needsHealthyPair)), true);
     add(RECOVER);
   }
   return { conditions, steps };

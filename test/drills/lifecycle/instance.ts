@@ -2,15 +2,20 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Status } from '../../../src/server/status/status.ts';
 import { monitorForCrash } from '../../kit/crashes.ts';
-import { freePort } from '../../kit/ports.ts';
+import { freePortRange } from '../../kit/ports.ts';
 import { Program } from '../../kit/program.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { ROOT } from './member.ts';
-import type { Network, SiteName } from './network.ts';
+import type { Network } from './network.ts';
 
-interface VirtualUrls {
-  readonly listen: string[];
-  readonly advertise: string[];
+/** The length of the default --virtual-member-ports. */
+const VIRTUAL_PORTS = 12;
+/** `run` exits if it has rolled an adoption back, or if the members could not connect to it. */
+const FAILED_ADOPTION = /ADOPTION_FAILED|could not connect to .*check the firewall/;
+
+export interface VirtualPort {
+  readonly listen: string;
+  readonly advertise: string;
 }
 
 /** One etcd-syncer host: the service, its options, and the commands that an operator runs there. */
@@ -18,10 +23,10 @@ export class Instance implements AsyncDisposable {
   readonly name: string;
   readonly syncer: Syncer;
   readonly learnerUrl: string;
-  readonly virtual: Readonly<Record<SiteName, VirtualUrls>> = {
-    a: { listen: [], advertise: [] },
-    b: { listen: [], advertise: [] },
-  };
+  /** The ports after the learner's. */
+  readonly virtualPorts: readonly VirtualPort[];
+  /** Set while faults may interrupt an adoption. */
+  mayFailAdoption = false;
   /** The options of the next start. */
   options: readonly string[] = [];
   readonly #logins: Readonly<Record<string, string>>;
@@ -32,12 +37,14 @@ export class Instance implements AsyncDisposable {
     name: string,
     syncer: Syncer,
     learnerUrl: string,
+    virtualPorts: readonly VirtualPort[],
     logins: Readonly<Record<string, string>>,
   ) {
     this.#logins = logins;
     this.name = name;
     this.syncer = syncer;
     this.learnerUrl = learnerUrl;
+    this.virtualPorts = virtualPorts;
   }
 
   static async create(
@@ -51,18 +58,22 @@ export class Instance implements AsyncDisposable {
         [`ETCD_SYNCER_${side}_PASSWORD`, ROOT.password],
       ]),
     );
-    const syncer = await Syncer.create([], { env });
-    return new Instance(name, syncer, await network.exposeInstance(syncer.peerUrl), env);
+    const port = await freePortRange(1 + VIRTUAL_PORTS);
+    const syncer = await Syncer.create([], { env, peerUrl: `http://127.0.0.1:${port}` });
+    const virtualPorts: VirtualPort[] = [];
+    for (let offset = 1; offset <= VIRTUAL_PORTS; offset += 1) {
+      const advertise = await network.exposeInstance(port, offset);
+      virtualPorts.push({ listen: `http://127.0.0.1:${port + offset}`, advertise });
+    }
+    return new Instance(name, syncer, await network.exposeInstance(port), virtualPorts, env);
   }
 
   get isRunning(): boolean {
     return this.syncer.isRunning;
   }
 
-  async addVirtualMember(site: SiteName, network: Network): Promise<void> {
-    const url = `http://127.0.0.1:${await freePort()}`;
-    this.virtual[site].listen.push(url);
-    this.virtual[site].advertise.push(await network.exposeInstance(url, site));
+  advertises(url: string): boolean {
+    return this.virtualPorts.some(({ advertise }) => advertise === url);
   }
 
   /** From now on, every wait fails if the process exits by itself. */
@@ -70,11 +81,12 @@ export class Instance implements AsyncDisposable {
     if (this.isRunning) return;
     this.syncer.start([`--initial-advertise-peer-urls=${this.learnerUrl}`, ...this.options]);
     this.#stopMonitoring();
-    this.#stopMonitoring = monitorForCrash(() =>
-      this.isRunning
-        ? undefined
-        : `${this.name} has exited: ${this.syncer.output.trim().split('\n').slice(-3).join('\n')}`,
-    );
+    this.#stopMonitoring = monitorForCrash(() => {
+      if (this.isRunning) return undefined;
+      const lastLines = this.syncer.output.trim().split('\n').slice(-3).join('\n');
+      if (this.mayFailAdoption && FAILED_ADOPTION.test(lastLines)) return undefined;
+      return `${this.name} has exited: ${lastLines}`;
+    });
   }
 
   /** The operator's commands end too. */
@@ -108,7 +120,7 @@ export class Instance implements AsyncDisposable {
 
   command(args: readonly string[], env: Readonly<Record<string, string>> = {}): Program {
     const { dataDir, httpAddress } = this.syncer;
-    const command = new Program([...args, '--json', `--data-dir=${dataDir}`], {
+    const command = new Program([...args, `--data-dir=${dataDir}`], {
       ...env,
       ETCD_SYNCER_HTTP_LISTEN: httpAddress,
     });

@@ -47,6 +47,14 @@ export class Ledger {
     }
   }
 
+  /** Returns the writes that have been seen at the standby, and are not among its keys now. */
+  missingAtStandby(keys: readonly StoredKey[]): string[] {
+    const stored = new Set(keys.map(({ key }) => String(key)));
+    return [...this.#writes].flatMap(([key, { isReplicated }]) =>
+      isReplicated && !stored.has(key) ? [key] : [],
+    );
+  }
+
   /** Returns what is wrong with the primary's keys. No write may be in flight. */
   audit(keys: readonly StoredKey[]): string[] {
     const stored = new Map(keys.map(each => [String(each.key), each]));

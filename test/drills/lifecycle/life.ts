@@ -7,7 +7,12 @@
 /** The values of each condition. A repeated value is drawn more often. */
 export const CONDITIONS = {
   mode: ['replica', 'replica', 'replica', 'mirror'],
-  /** The number of members at each site. The primary starts at a, and etcd-syncer runs at b. */
+  /**
+   * In replica mode: an ordinary cluster and the short form of the options, or a standby that starts
+   * with its virtual members, and an option for each URL.
+   */
+  setup: ['adopted', 'adopted', 'adopted', 'manual'],
+  /** The initial size of each site. The primary starts at a, and etcd-syncer runs at b. */
   a: [1, 3],
   b: [1, 3],
   instances: [1, 2],

@@ -1,3 +1,4 @@
+import { rmSync } from 'node:fs';
 import type { EtcdMember } from '../../kit/cluster.ts';
 import { type Fields, MemberClient, refusalOf } from '../../oracle/client.ts';
 
@@ -52,6 +53,11 @@ export class Member implements AsyncDisposable {
     await this.server.stop('SIGKILL');
   }
 
+  async loseDisk(): Promise<void> {
+    await this.kill();
+    rmSync(this.server.dataDir, { recursive: true, force: true });
+  }
+
   /** Repeats a request only if etcd has rejected it for want of a login. */
   async call<Response = Fields>(method: string, request: Fields = {}): Promise<Response> {
     try {
@@ -66,6 +72,14 @@ export class Member implements AsyncDisposable {
   /** Reads linearizably, so it fails without a leader. */
   async revision(): Promise<number> {
     return revisionIn(await this.call('KV/Range', { key: Buffer.from('health') }));
+  }
+
+  /** In hex. */
+  async clusterId(): Promise<string> {
+    const { header } = await this.call<{ header: { cluster_id: string } }>('KV/Range', {
+      key: Buffer.from('health'),
+    });
+    return BigInt(header.cluster_id).toString(16);
   }
 
   /** Returns the write's revision. */

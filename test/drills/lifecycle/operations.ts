@@ -1,9 +1,11 @@
-import { type Action, isReplica, POSITIONS, ROLES } from './action.ts';
+import { type Action, isReplica, ROLES } from './action.ts';
+import { ADOPT, OVERWRITE } from './adoption.ts';
 import { attempt, insist } from './commands.ts';
 import { RELEASE, STANDBY_ONLY } from './disasters.ts';
 import { failOver, switchClients } from './failover.ts';
 import type { Step } from './life.ts';
-import { replaceMember, reverseMirror, stop } from './procedures.ts';
+import { REPLACE, RESIZE } from './membership.ts';
+import { reverseMirror, stop } from './procedures.ts';
 import type { World } from './world.ts';
 
 /** What an operator does on purpose. */
@@ -54,7 +56,8 @@ export const OPERATIONS: readonly Action[] = [
     weight: 1,
     from: 'replicating',
     to: 'promoted',
-    isPossible: world => !world.isPromoted && world.isHealthy,
+    needsHealthyPair: true,
+    isPossible: world => !world.isPromoted,
     async run(world) {
       await world.clients.stop();
       await insist(world, ['promote']);
@@ -97,25 +100,17 @@ export const OPERATIONS: readonly Action[] = [
       await (signal === 'SIGTERM' ? stop(world, active.instance) : active.instance.kill());
     },
   },
-  {
-    name: 'replace',
-    weight: 4,
-    args: [ROLES, POSITIONS],
-    isPossible: (world, { args: [role] }) =>
-      world.isHealthy &&
-      (role === 'primary' ||
-        (!world.isPromoted && (!world.isReplica || world.standby.members.length > 1))),
-    async run(world, { args: [role, position] }) {
-      const site = world.site(role);
-      await replaceMember(world, site, site.at(Number(position)));
-    },
-  },
+  ADOPT,
+  OVERWRITE,
+  REPLACE,
+  RESIZE,
   {
     name: 'defrag',
     weight: 1,
     args: [ROLES],
     from: 'replicating',
-    isPossible: world => world.isHealthy && !world.isPromoted,
+    needsHealthyPair: true,
+    isPossible: world => !world.isPromoted,
     async run(world, { args: [role] }) {
       for (const member of world.site(role).members) {
         await world.eventually(`${member.name} to defragment`, async () => {

@@ -1,6 +1,6 @@
 import { ok } from 'node:assert/strict';
-import { rmSync } from 'node:fs';
 import { type ListedMember, membersListedBy } from '../../kit/peer-port.ts';
+import { isAdopted } from './action.ts';
 import { LEASE } from './clients.ts';
 import { Instance } from './instance.ts';
 import { type Member, ROOT } from './member.ts';
@@ -16,14 +16,13 @@ export async function install(world: World): Promise<void> {
   for (let i = 0; i < conditions.instances; i += 1)
     instances.push(await Instance.create(`i${i}`, network, conditions.auth ? logins : []));
   for (const site of world.sites) {
-    const size = conditions[site.name];
-    for (let i = 0; i < size; i += 1) await site.createMember();
-    for (let i = 0; isReplica && i <= size; i += 1)
-      await instances[i % instances.length]?.addVirtualMember(site.name, network);
-    const initial = site.initialCluster(site === standby ? world.virtualUrls(site) : []);
-    for (const member of site.members) member.bootstrap(initial, 'new');
+    for (let i = 0; i < conditions[site.name]; i += 1) await site.createMember();
+    await site.create(site === standby && world.isManual ? world.manualUrls(site) : []);
   }
   await ensure(world, primary, 'Lease/LeaseGrant', LEASE);
+  // Two empty clusters do not show which is the primary.
+  if (isAdopted(conditions))
+    await world.eventually('a write', () => world.clients.write(primary.any));
   for (const site of isReplica ? [primary] : world.sites) {
     if (!conditions.auth) continue;
     await ensure(world, site, 'Auth/UserAdd', ROOT);
@@ -31,14 +30,19 @@ export async function install(world: World): Promise<void> {
     await ensure(world, site, 'Auth/UserGrantRole', { user: ROOT.name, role: 'root' });
     await ensure(world, site, 'Auth/AuthEnable', {});
   }
-  for (const instance of instances) {
+  startInstances(world);
+}
+
+/** Starts the stopped instances, with the current addresses. */
+export function startInstances(world: World): void {
+  for (const instance of world.instances) {
     world.configure(instance);
     instance.start();
   }
 }
 
 /** Repeats a request until it has taken effect. One that timed out may have done so. */
-async function ensure(
+export async function ensure(
   world: World,
   site: Site,
   method: string,
@@ -53,48 +57,7 @@ async function ensure(
   });
 }
 
-/** replica-mode.md, "Replace a member". A cluster's only member can leave only after another joined. */
-export async function replaceMember(world: World, site: Site, old: Member): Promise<void> {
-  const isAlone = site.members.length === 1;
-  if (isAlone) await addMember(world, site);
-  site.members = site.members.filter(member => member !== old);
-  if (isAlone) old.server.expectExit();
-  else await old.kill();
-  await removeListed(world, site, ({ peerURLs }) =>
-    peerURLs.includes(old.server.advertisedPeerUrl),
-  );
-  await old.kill();
-  // etcd forgets a removal in a crash, unless an entry has followed it.
-  if (isAlone) await ensure(world, site, 'Maintenance/Alarm', {});
-  else await addMember(world, site);
-  // Only replica mode follows the members' client URLs.
-  for (const instance of world.isReplica ? [] : world.instances) {
-    await stop(world, instance);
-    world.configure(instance);
-    instance.start();
-  }
-}
-
-/** maintenance.md, "Add a member to the source". */
-async function addMember(world: World, site: Site): Promise<void> {
-  const member = await site.createMember();
-  const url = member.server.advertisedPeerUrl;
-  await ensure(world, site, 'Cluster/MemberAdd', { peerURLs: [url] });
-  await world.eventually(`every member to list ${member.name}`, async () => {
-    for (const { server } of site.running)
-      ok(
-        (await membersListedBy(server)).some(({ peerURLs }) => peerURLs.includes(url)),
-        `${server.name} does not`,
-      );
-  });
-  member.bootstrap(
-    site.initialCluster((await site.others()).flatMap(({ peerURLs }) => peerURLs)),
-    'existing',
-  );
-  await world.eventually(`${member.name} to join`, () => member.revision());
-}
-
-async function removeListed(
+export async function removeListed(
   world: World,
   site: Site,
   matches: (member: ListedMember) => boolean,
@@ -114,11 +77,17 @@ async function removeLearner(world: World, site: Site): Promise<void> {
 export async function replaceStandbyDisk(world: World, member: Member): Promise<void> {
   const { standby } = world;
   await untilListening(world, standby);
-  await member.kill();
-  rmSync(member.server.dataDir, { recursive: true });
+  const virtualUrls = await world.eventually(
+    'the standby to list its virtual members',
+    async () => {
+      const urls = await standby.virtualUrls();
+      ok(urls.length > standby.members.length, `it lists only [${urls}]`);
+      return urls;
+    },
+  );
+  await member.loseDisk();
   const [active] = await world.observe();
-  const initial =
-    active?.status.replica?.initial_cluster ?? standby.initialCluster(world.virtualUrls(standby));
+  const initial = active?.status.replica?.initial_cluster ?? standby.initialCluster(virtualUrls);
   member.bootstrap(initial, standby.members.length > 1 ? 'existing' : 'new');
   await untilListening(world, standby);
 }
@@ -154,7 +123,7 @@ export async function reverseMirror(world: World): Promise<void> {
   const [first] = instances;
   ok(first);
   await world.eventually('failback to succeed', async () => {
-    const command = first.commandWithOptions(['failback', '--yes']);
+    const command = first.commandWithOptions(['failback', '--yes', '--json']);
     ok((await command.exited()) === 0, command.stderr.slice(-600));
   });
   for (const instance of instances) await instance.kill();

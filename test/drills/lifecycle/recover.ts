@@ -1,4 +1,5 @@
 import type { Action } from './action.ts';
+import { finishAdoption } from './adoption.ts';
 import { checkRecovered, checkUnderFaults } from './checks.ts';
 import { failOver } from './failover.ts';
 
@@ -15,6 +16,7 @@ export const RECOVER: Action = {
       site.start();
     }
     for (const instance of world.instances) instance.start();
+    if (world.episode.isAdopting) await finishAdoption(world);
     await checkRecovered(world);
     world.log(
       `  the primary is ${world.primary.name}${world.isPromoted ? ', without a standby' : ''}`,

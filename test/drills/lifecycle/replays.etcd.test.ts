@@ -5,6 +5,7 @@ import { runLife } from './run.ts';
 
 const PLAIN: Conditions = {
   mode: 'replica',
+  setup: 'manual',
   a: 1,
   b: 1,
   instances: 1,

@@ -37,13 +37,15 @@ export async function runLife(
     world.clients.start();
     for (const { step, action } of planned) {
       throwIfCrashed();
+      if (action.needsHealthyPair && !world.isHealthy) continue;
       if (action.isPossible?.(world, step) === false) continue;
       world.log(printStep(step));
       taken.push(step);
       if (FAULTS.includes(action)) world.episode.hasFaults = true;
       await action.run(world, step);
       // A phase can end within milliseconds, so nothing may delay the step that interrupts it.
-      if (step.phase === undefined || !world.isMidOperation) await world.observe();
+      if (step.phase === undefined || !(world.isMidOperation || world.episode.isAdopting))
+        await world.observe();
     }
     return { steps: taken, writes: ledger.acknowledged };
   } catch (error) {

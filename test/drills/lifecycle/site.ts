@@ -57,25 +57,15 @@ export class Site implements AsyncDisposable {
   async createMember(): Promise<Member> {
     const { etcd, line } = this.#programs;
     const [client, peer] = [await freePort(), await freePort()];
-    const expose = (port: number): Promise<string> =>
-      this.#network.exposeMember(this.name, `http://127.0.0.1:${port}`);
+    const advertised = await this.#network.exposeMember(this.name, client, peer);
     const flags = [
       '--bcrypt-cost=4',
       `--snapshot-count=${RETAINED_ENTRIES}`,
       `--${line === '3.5' ? 'experimental-' : ''}snapshot-catchup-entries=${RETAINED_ENTRIES}`,
     ];
     const name = `${this.name}${this.#created.length}`;
-    const server = new EtcdMember(
-      name,
-      etcd,
-      this.#dir,
-      client,
-      peer,
-      flags,
-      {},
-      await expose(peer),
-    );
-    const member = new Member(server, await expose(client));
+    const server = new EtcdMember(name, etcd, this.#dir, client, peer, flags, {}, advertised.peer);
+    const member = new Member(server, advertised.client);
     this.#created.push(member);
     this.members = [...this.members, member];
     return member;
@@ -91,6 +81,18 @@ export class Site implements AsyncDisposable {
   async others(member: Member = this.any): Promise<ListedMember[]> {
     const listed = await membersListedBy(member.server);
     return listed.filter(({ peerURLs }) => !peerURLs.some(url => this.peerUrls.includes(url)));
+  }
+
+  async virtualUrls(member: Member = this.any): Promise<string[]> {
+    return (await this.others(member)).flatMap(({ isLearner, peerURLs }) =>
+      isLearner ? [] : peerURLs,
+    );
+  }
+
+  /** Starts a new cluster on empty disks. Without virtual members, it is an ordinary one. */
+  async create(virtualUrls: readonly string[] = []): Promise<void> {
+    await Promise.all(this.members.map(member => member.loseDisk()));
+    for (const member of this.members) member.bootstrap(this.initialCluster(virtualUrls), 'new');
   }
 
   start(): void {

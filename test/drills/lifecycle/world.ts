@@ -8,7 +8,7 @@ import type { Program } from '../../kit/program.ts';
 import { HTTP_TOKEN } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 import { Clients } from './clients.ts';
-import type { Instance } from './instance.ts';
+import type { Instance, VirtualPort } from './instance.ts';
 import type { Conditions } from './life.ts';
 import { Network } from './network.ts';
 import { Site } from './site.ts';
@@ -31,6 +31,8 @@ interface Episode {
   /** The operator has given up this site, and has not yet seen the failover end. */
   abandoned?: Site | undefined;
   hasLostDisk?: true;
+  /** The standby may be an ordinary cluster, which would commit a client's write by itself. */
+  isAdopting?: boolean;
   /** After the first loss of an instance, another one may not have been following. */
   instanceLosses: number;
 }
@@ -68,13 +70,18 @@ export class World implements AsyncDisposable {
     this.clients = new Clients(
       conditions,
       this.sites,
-      site => site === this.primary || (this.isReplica && !this.isPromoted),
+      site =>
+        site === this.primary || (this.isReplica && !this.isPromoted && !this.episode.isAdopting),
     );
     writeFileSync(join(this.#dir, 'token'), HTTP_TOKEN, { mode: 0o600 });
   }
 
   get isReplica(): boolean {
     return this.conditions.mode === 'replica';
+  }
+
+  get isManual(): boolean {
+    return this.isReplica && this.conditions.setup === 'manual';
   }
 
   get standby(): Site {
@@ -86,7 +93,7 @@ export class World implements AsyncDisposable {
   }
 
   get isHealthy(): boolean {
-    return !this.episode.hasFaults && !this.isMidOperation;
+    return !this.episode.hasFaults && !this.episode.isAdopting && !this.isMidOperation;
   }
 
   get isReversed(): boolean {
@@ -97,8 +104,11 @@ export class World implements AsyncDisposable {
     return role === 'primary' ? this.primary : this.standby;
   }
 
-  virtualUrls({ name }: Site): string[] {
-    return this.instances.flatMap(({ virtual }) => virtual[name].advertise);
+  /** The URLs of a site's virtual members in the manual setup. */
+  manualUrls(site: Site): string[] {
+    return this.instances
+      .flatMap(each => this.#manualPorts(each, site))
+      .map(port => port.advertise);
   }
 
   /** From now on, the instances' options will name the primary as the source. */
@@ -112,15 +122,16 @@ export class World implements AsyncDisposable {
     const { mode, instances, forwarding } = this.conditions;
     const source = this.#configuredSource;
     const standby = this.#otherThan(source);
-    const replica = [
+    const virtualOptions = (prefix: string, site: Site): string[] =>
+      (['listen', 'advertise'] as const).map(
+        use =>
+          `${prefix}-${use}-peer-urls=${this.#manualPorts(instance, site).map(port => port[use])}`,
+      );
+    const manual = [
       `--standby-peers=${standby.peerUrls}`,
-      `--standby-listen-peer-urls=${instance.virtual[standby.name].listen}`,
-      `--standby-advertise-peer-urls=${instance.virtual[standby.name].advertise}`,
-      `--switchover-listen-peer-urls=${instance.virtual[source.name].listen}`,
-      `--switchover-advertise-peer-urls=${instance.virtual[source.name].advertise}`,
-      ...(forwarding ? ['--forward-writes'] : []),
+      ...virtualOptions('--standby', standby),
+      ...virtualOptions('--switchover', source),
     ];
-    const mirror = [`--dest-endpoints=${standby.clientUrls}`];
     instance.options = [
       `--mode=${mode}`,
       '--join',
@@ -129,7 +140,8 @@ export class World implements AsyncDisposable {
       `--log-max-size=${LOG_MAX_BYTES}`,
       `--http-token-file=${join(this.#dir, 'token')}`,
       ...(instances > 1 ? ['--ha', `--instance-name=${instance.name}`] : []),
-      ...(this.isReplica ? replica : mirror),
+      ...(this.isManual ? manual : [`--dest-endpoints=${standby.clientUrls}`]),
+      ...(this.isReplica && forwarding ? ['--forward-writes'] : []),
     ];
   }
 
@@ -163,8 +175,13 @@ export class World implements AsyncDisposable {
         throw error;
       }
     };
-    await until(succeeds, what, this.#timeoutMs);
+    await this.until(what, succeeds);
     return result as T;
+  }
+
+  /** Polls faster than `eventually`, for a moment at which a fault is to strike. */
+  async until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
+    await until(condition, what, this.#timeoutMs);
   }
 
   /** Copies the log of every process, and the status of every instance, into a folder. */
@@ -183,6 +200,12 @@ export class World implements AsyncDisposable {
     for (const part of [...this.instances, ...this.sites, this.network])
       await part[Symbol.asyncDispose]();
     rmSync(this.#dir, { recursive: true, force: true });
+  }
+
+  /** The instances have equal shares of a site's virtual members. */
+  #manualPorts({ virtualPorts }: Instance, { name }: Site): readonly VirtualPort[] {
+    const count = (this.conditions[name] + 1) / this.conditions.instances;
+    return name === 'a' ? virtualPorts.slice(0, count) : virtualPorts.slice(-count);
   }
 
   #otherThan(site: Site): Site {
