@@ -1,5 +1,6 @@
 import type { SyncerError } from '../../../src/base/errors/errors.ts';
-import type { Entry } from '../../../src/etcd/wire/types.ts';
+import { type Entry, EntryType } from '../../../src/etcd/wire/types.ts';
+import { publishedBy } from '../../../src/replica/core/proposal.ts';
 import { MIN_SKIPPED_REVISIONS } from '../../../src/replica/core/skip-revisions.ts';
 import { isCopyTerm } from '../../../src/replica/core/terms.ts';
 import { type AppliedState, type Write, writesOf } from './etcd/applied-state.ts';
@@ -29,6 +30,13 @@ interface Failover {
 /** The error asks the operator to finish the promotion that a switchover had begun. */
 export function isHalfPromoted(error: SyncerError | undefined): boolean {
   return error?.code === 'SWITCHOVER_FAILED' && error.message.includes('--standby-only');
+}
+
+/** The attributes of a member that has since been removed are sent as an empty entry. */
+function hasSameEffect(first: Entry, later: Entry): boolean {
+  if (Buffer.compare(first.data, later.data) === 0) return true;
+  const isBlanked = first.type === EntryType.Normal && later.data.length === 0;
+  return isBlanked && publishedBy(first.data) !== undefined;
 }
 
 /** The safety properties. Each method throws if one is violated. `RaftLog` checks etcd's panics. */
@@ -121,7 +129,7 @@ export class Invariants {
     const { entries } = this.#historyOf(cluster);
     const known = entries.get(entry.index);
     if (known === undefined) entries.set(entry.index, entry);
-    else if (known.term !== entry.term || Buffer.compare(known.data, entry.data) !== 0)
+    else if (known.term !== entry.term || !hasSameEffect(known, entry))
       throw new Error(`a committed entry was replaced: ${name} applied another at ${entry.index}`);
     if (state.lastWrite === undefined || state.lastWrite === before.lastWrite) return;
     this.#appliedWrite(member, state.lastWrite);

@@ -125,10 +125,12 @@ export class Operator {
       const { length: real } = cluster.members;
       const { voters, learners } = membership;
       if (!isUp) return `${name} is down`;
-      if (
-        voters.length !== (isSource ? real : 2 * real + 1) ||
-        learners.length !== Number(isSource)
-      )
+      if (voters.join() !== cluster.members[0]?.membership.voters.join())
+        return `${name} lists other voters than its peers`;
+      // A standby that was resized may have spare virtual members.
+      const spare = voters.length - (isSource ? real : 2 * real + 1);
+      const hasVoters = spare === 0 || (spare > 0 && !isSource && this.#world.isResized);
+      if (!hasVoters || learners.length !== Number(isSource))
         return `${name} lists ${voters.length} voters and ${learners.length} learners`;
     }
     if (this.isBusy) return 'a switchover or failback is unfinished';

@@ -23,6 +23,8 @@ export const OPERATIONS = [
   [3, 'failover'],
   [1, 'aborted failback'],
   [1, 'failover during a switchover'],
+  [2, 'resize'],
+  [2, 'promotion during a resize'],
   [3, 'takeover'],
   [3, 'standby-only promotion'],
   [1, 'standby-only promotion during a switchover'],

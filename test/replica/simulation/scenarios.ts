@@ -4,6 +4,7 @@ import { type Instance, recordOn } from './instance.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
 import { insist, RELEASE, STANDBY_ONLY } from './recovery.ts';
+import { Resizer } from './resize.ts';
 import { BEGIN } from './schedule.ts';
 import type { World } from './world.ts';
 
@@ -34,6 +35,23 @@ export const SCENARIOS = {
         await BEGIN[operation]({ world, operator, faults });
         await operator.converge();
       }
+    }
+  },
+
+  'growth-and-shrinking': async (world: World): Promise<void> => {
+    const operator = new Operator(world);
+    const { clusters, invariants } = world;
+    world.populate({ sourceSize: 1, standbySize: 1, instances: 2, mayGrow: true });
+    await operator.converge();
+    for (const size of [5, 1]) {
+      const { primary } = invariants;
+      for (const cluster of clusters) await new Resizer(world, cluster).resize(size);
+      await operator.converge();
+      const { voters } = world.dice.pick(world.otherThan(primary).members).membership;
+      assert(voters.length === 2 * size + 1, `the standby has ${voters.length} voters`);
+      assert(await operator.switchOver(), 'the switchover was refused');
+      await waitFor(world, 'the other cluster to lead', () => invariants.primary !== primary);
+      await operator.converge();
     }
   },
 

@@ -4,6 +4,7 @@ import { Instance } from './instance.ts';
 import { Operator } from './operator.ts';
 import { type Copy, drawPlan, type Operation } from './plan.ts';
 import { RELEASE, runDisturbed, STANDBY_ONLY } from './recovery.ts';
+import { promoteWhileResizing, resizeBoth } from './resize.ts';
 import type { Cluster, World } from './world.ts';
 
 /** How long an operation may take before the faults are stopped. */
@@ -33,6 +34,11 @@ export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>>
     await stage.world.sleep(stage.world.dice.roll(300));
     await failOver(stage, true);
   },
+  resize: async (stage: Stage): Promise<void> => {
+    await resizeBoth(stage.world);
+    await promoteSomehow(stage);
+  },
+  'promotion during a resize': stage => promoteWhileResizing(stage.world, () => promoteSomehow(stage)),
   'standby-only promotion': promoteStandbyOnly,
   'standby-only promotion during a switchover': async (stage: Stage): Promise<void> => {
     await switchOverUpTo(stage, stage.world.dice.pick(STEPS));
@@ -56,7 +62,7 @@ export async function randomSchedule(world: World, only?: Operation): Promise<vo
   const { dice, network, invariants } = world;
   const plan = { ...drawPlan(dice), ...(only && { operations: [only], copy: undefined }) };
   const operator = new Operator(world);
-  world.populate(plan);
+  world.populate({ ...plan, mayGrow: plan.operations.some(name => name.includes('resize')) });
   await operator.converge();
   if (!plan.isIdle) startClients(world);
   // An instance that takes over may have an outdated record.
@@ -101,6 +107,10 @@ function startClients(world: World): void {
     if (/^before \w+ fencing|^before an ended/.test(event))
       for (let i = dice.roll(5); i > 0; i -= 1) console.after(dice.roll(30), write);
   });
+}
+
+function promoteSomehow(stage: Stage): Promise<void> {
+  return stage.world.dice.pick([switchOver, failOver, promoteStandbyOnly])(stage);
 }
 
 async function switchOver({ world, operator }: Stage): Promise<void> {

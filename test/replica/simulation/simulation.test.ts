@@ -32,6 +32,7 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'two-failbacks-at-once': 'two instances never both begin a failback',
   'second-failback': 'a plan is refused if the direction changes meanwhile',
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',
+  'growth-and-shrinking': 'both clusters go from 1 to 5 members and back, and switch over',
   'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
   'release-before-claim':
     'two releases at once free a fenced source, and the switchover rolls back',

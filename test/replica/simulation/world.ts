@@ -24,6 +24,8 @@ export interface Cluster {
 export interface Layout {
   readonly sourceSize: number;
   readonly standbySize: number;
+  /** True if the instances need spare URLs, because the clusters may grow. */
+  readonly mayGrow?: boolean;
   /** With two, they run under --ha. */
   readonly instances: 1 | 2;
 }
@@ -45,6 +47,8 @@ export class World {
   /** Called at each event, so that faults can be aimed at them. */
   readonly listeners = new Set<Listener>();
   readonly counts = new Map<string, number>();
+  /** True once an operator has changed members. */
+  isResized = false;
   readonly isTraced: boolean;
   readonly trace: string[] = [];
   readonly #awaited = new Map<Listener, string>();
@@ -81,11 +85,13 @@ export class World {
   }
 
   /** Starts a source, an empty standby and the instances. */
-  populate({ sourceSize, standbySize, instances }: Layout): void {
+  populate({ sourceSize, standbySize, instances, mayGrow }: Layout): void {
     const [source, standby] = this.clusters;
     const virtualUrls = (size: number, port: number): string[] =>
       Array.from({ length: size + 1 }, (_, i) => `http://i${i % instances}:${port + i}`);
-    const [atSource, atStandby] = [virtualUrls(sourceSize, 2580), virtualUrls(standbySize, 2480)];
+    const atSource = virtualUrls(mayGrow ? 6 * instances : sourceSize, 2580);
+    const atStandby = virtualUrls(standbySize, 2480);
+    const offered = mayGrow ? virtualUrls(6 * instances, 2480) : atStandby;
     // A source that has discarded its first entries sends the learner a snapshot.
     const sourceBase = this.dice.chance(0.3) ? { index: 50, term: 2 } : { index: 0, term: 0 };
     this.#bootstrap(source, sourceSize, [], sourceBase);
@@ -98,7 +104,7 @@ export class World {
         ha: instances > 1,
         sourceEndpoints: source.members.map(({ clientUrl }) => clientUrl),
         standbyPeers: standby.members.map(({ peerUrl }) => peerUrl),
-        standbyListenPeerUrls: atStandby.filter(isOwn),
+        standbyListenPeerUrls: offered.filter(isOwn),
         switchoverListenPeerUrls: atSource.filter(isOwn),
       };
       this.instances.push(new Instance(this, flags, `i${i}`));

@@ -94,6 +94,10 @@ export class ModelMember extends Host {
     return this.#lead !== NONE;
   }
 
+  get #isJoining(): boolean {
+    return this.applied === 0 && this.membership.members.get(this.id)?.name === '';
+  }
+
   get appliedPosition(): Position {
     return { index: this.applied, term: this.log.termAt(this.applied) ?? 0 };
   }
@@ -189,6 +193,8 @@ export class ModelMember extends Host {
 
   /** raft.hup, with raft.hasUnappliedConfChanges. */
   hup(isForced: boolean): void {
+    // raft.promotable. A member that has just joined has no configuration yet.
+    if (!this.membership.voters.includes(this.id) || this.#isJoining) return;
     const unapplied = this.log.slice(this.applied, this.log.commit);
     if (unapplied.some(({ type }) => type === EntryType.ConfChange)) return;
     this.#campaign(this.cluster.hasPreVote && !isForced, isForced);

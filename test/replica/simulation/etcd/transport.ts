@@ -64,14 +64,15 @@ export class MemberTransport {
 
   /** Call this when the member list has changed. */
   updatePeers(): void {
-    const { membership, cluster } = this.#member;
+    const { membership, peerUrl } = this.#member;
+    const isServer = (url: string): boolean => parseUrl(url).port === parseUrl(peerUrl).port;
     for (const { id, dialed, served } of this.#peers.values()) {
       if (membership.members.has(id)) continue;
       this.#peers.delete(id);
       for (const stream of [...dialed.values(), ...served.values()]) stream.destroy();
     }
     for (const { id, peerUrls } of membership.members.values())
-      if (!(this.#peers.has(id) || cluster.members.some(real => real.id === id)))
+      if (!(this.#peers.has(id) || peerUrls.some(isServer)))
         this.#peers.set(id, new Peer(id, peerUrls.join()));
   }
 
