@@ -20,7 +20,9 @@ import {
   byAgreement,
   discoverStandby,
   fetchStandbyMembers,
+  isSeeded,
   isVirtual,
+  requireMajority,
   type StandbyCluster,
 } from '../cluster/standby-cluster.ts';
 import { alreadyPromoted } from '../core/role.ts';
@@ -62,6 +64,7 @@ export async function findStandby(
   const discover = async (): Promise<StandbyCluster> => {
     try {
       const cluster = await afterReplay(read, hasEndedReplication, signal);
+      refuseGrownPrimary(cluster, hasEndedReplication);
       // Under --ha, the feed may yet bring the record of another instance's promotion.
       const isForeign = !(config.ha || hasEndedReplication) && hasPromotionMark(cluster.virtual);
       if (isForeign || standbyOnlyMarkIn(cluster.virtual)) throw promotedElsewhere();
@@ -94,6 +97,15 @@ export async function findStandby(
   } finally {
     http.close();
   }
+}
+
+/** A member that was added after a promotion looks like a virtual one until it has started. */
+function refuseGrownPrimary(cluster: StandbyCluster, hasEndedReplication: boolean): void {
+  const { real, virtual } = cluster;
+  if (isSeeded(cluster) || virtual.length > real.length) return;
+  if (hasEndedReplication && real.some(hasPublished))
+    throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted and has a new member');
+  requireMajority(cluster);
 }
 
 /**

@@ -68,8 +68,8 @@ export class MemberChanges {
 
   /** Brings the session's membership up to date, so that an operation can follow a change at once. */
   async settle(): Promise<void> {
-    const { node, members, signal } = this.#parts;
-    await node.stepped.until(() => this.#queued === 0, { signal, timeoutMs: WAIT_MS });
+    const { node, members } = this.#parts;
+    await node.stepped.until(() => this.#queued === 0, { timeoutMs: WAIT_MS });
     const mayDiffer = members.isOutdated || this.#cluster.nonVoters !== undefined;
     if (mayDiffer && node.servesReads) await members.confirm();
   }

@@ -49,7 +49,10 @@ export class Resizer {
     await world.sleep(world.dice.roll(world.dice.pick([10, 2_000])));
     // The model's logs lack the first members' additions, so a real leader could not send them.
     const [base, state] = this.#isStandby
-      ? [{ index: 0, term: 0 }, { ...EMPTY_STATE, membership: via.membership }]
+      ? [
+          { index: 0, term: 0 },
+          { ...EMPTY_STATE, membership: via.membership },
+        ]
       : [via.position, via.state];
     removeFrom(world.network.hosts, machine);
     const member = new ModelMember(world, this.#cluster, { ...added, name }, base, state);
@@ -121,7 +124,11 @@ export class Resizer {
     this.#world.note('member removed', member);
   }
 
-  async #repeat(what: string, isDone: () => boolean, send?: (at: ModelMember) => void): Promise<void> {
+  async #repeat(
+    what: string,
+    isDone: () => boolean,
+    send?: (at: ModelMember) => void,
+  ): Promise<void> {
     const world = this.#world;
     for (const deadlineMs = world.now + TIMEOUT_MS; !isDone(); ) {
       if (world.now >= deadlineMs) throw new Error(`could not ${what}`);
@@ -141,7 +148,10 @@ export async function resizeBoth(world: World): Promise<void> {
 }
 
 /** Begins a promotion while the standby is changing, or lists a member that never starts. */
-export async function promoteWhileResizing(world: World, promote: () => Promise<void>): Promise<void> {
+export async function promoteWhileResizing(
+  world: World,
+  promote: () => Promise<void>,
+): Promise<void> {
   const { dice, invariants } = world;
   const standby = world.otherThan(invariants.primary);
   const resizer = new Resizer(world, standby);

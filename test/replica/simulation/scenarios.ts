@@ -46,9 +46,11 @@ export const SCENARIOS = {
     for (const size of [5, 1]) {
       const { primary } = invariants;
       for (const cluster of clusters) await new Resizer(world, cluster).resize(size);
+      const { members } = world.otherThan(primary);
+      await waitFor(world, 'the spare virtual members to leave', () =>
+        members.every(({ membership }) => membership.voters.length === 2 * size + 1),
+      );
       await operator.converge();
-      const { voters } = world.dice.pick(world.otherThan(primary).members).membership;
-      assert(voters.length === 2 * size + 1, `the standby has ${voters.length} voters`);
       assert(await operator.switchOver(), 'the switchover was refused');
       await waitFor(world, 'the other cluster to lead', () => invariants.primary !== primary);
       await operator.converge();

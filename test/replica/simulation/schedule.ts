@@ -38,7 +38,8 @@ export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>>
     await resizeBoth(stage.world);
     await promoteSomehow(stage);
   },
-  'promotion during a resize': stage => promoteWhileResizing(stage.world, () => promoteSomehow(stage)),
+  'promotion during a resize': stage =>
+    promoteWhileResizing(stage.world, () => promoteSomehow(stage)),
   'standby-only promotion': promoteStandbyOnly,
   'standby-only promotion during a switchover': async (stage: Stage): Promise<void> => {
     await switchOverUpTo(stage, stage.world.dice.pick(STEPS));
