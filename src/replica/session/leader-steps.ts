@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Condition } from '../../base/util/condition.ts';
+import { EntryType } from '../../etcd/wire/types.ts';
 import { encodeNoOp } from '../core/adoption.ts';
 import type { Leader } from '../core/leader.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
@@ -13,7 +14,7 @@ import type { WatchReset } from '../seeding/watch-reset.ts';
 const STRAGGLER_MS = 3_000;
 
 export interface LeaderStepsOptions {
-  /** Returns the members that must leave before the virtual member that leads. */
+  /** Returns any unstarted second member, and then the virtual members that do not lead. */
   readonly departing: () => readonly bigint[];
   /** Returns a new ID for each injected request. */
   readonly requestId: () => bigint;
@@ -149,6 +150,7 @@ export class LeaderSteps {
     // The members would never catch up under continuous writes. Held writes are proposed to the
     // next leader.
     this.#host.holdWrites();
+    await this.#removeSpareMembers(signal, stragglerMs);
     await this.#oncePerLeadership(
       () => {
         this.#host.handleReady(this.#leader.add(lastRequests()));
@@ -160,6 +162,21 @@ export class LeaderSteps {
     );
     const { voters, lastIndex } = this.#leader;
     this.#host.startLeadershipTransfer(voters.find(({ match }) => match === lastIndex)?.id);
+  }
+
+  /**
+   * Leaves n real and n + 1 virtual members. A member may campaign before it learns that the other
+   * removals are committed, and the real members plus the last virtual one must then be a quorum.
+   */
+  async #removeSpareMembers(signal: AbortSignal, stragglerMs?: number): Promise<void> {
+    const { requestId, departing } = this.#options;
+    const spare = departing().slice(0, -this.#leader.voters.length);
+    if (spare.length === 0) return;
+    const remove = (): void => {
+      const removals = spare.map(id => encodeRemoval(id, requestId()));
+      this.#host.handleReady(this.#leader.add(removals, EntryType.ConfChange));
+    };
+    await this.#oncePerLeadership(remove, signal, stragglerMs);
   }
 
   /**

@@ -57,6 +57,24 @@ export const SCENARIOS = {
     }
   },
 
+  'failover-with-unstarted-member': async (world: World): Promise<void> => {
+    const operator = new Operator(world);
+    const [, standby] = world.clusters;
+    world.populate({ sourceSize: 1, standbySize: 1, instances: 1, mayGrow: true });
+    await operator.converge();
+    await new Resizer(world, standby).mistype();
+    const member = world.dice.pick(standby.members);
+    void operator.failOver();
+    assert(
+      await world.until(() => member.membership.voters.length === 2, 30_000, 1),
+      'no removals',
+    );
+    member.crash();
+    member.start();
+    await waitFor(world, 'the member to lead', () => member.leading !== undefined);
+    await operator.converge();
+  },
+
   'standby-only-killed': async (world: World): Promise<void> => {
     const { operator, active } = await setUp(world, 1, 1, 3);
     const [source, standby] = world.clusters;

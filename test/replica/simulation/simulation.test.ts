@@ -33,6 +33,8 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'second-failback': 'a plan is refused if the direction changes meanwhile',
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',
   'growth-and-shrinking': 'both clusters go from 1 to 5 members and back, and switch over',
+  'failover-with-unstarted-member':
+    'a failover removes an unstarted member, even if the other one forgets the last removals',
   'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
   'release-before-claim':
     'two releases at once free a fenced source, and the switchover rolls back',
