@@ -1,6 +1,7 @@
 import { basename } from 'node:path';
 import { inspect } from 'node:util';
 import { type SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
+import type { Context } from '../../../src/config/context.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { ReplicaMode } from '../../../src/replica/replica-mode.ts';
 import { Server } from '../../../src/server/server.ts';
@@ -38,6 +39,8 @@ function parseRecord(contents: Buffer): StoredRecord {
 export class Instance extends Host {
   /** --after-promote, for the next start. */
   afterPromote = true;
+  /** True while the operator keeps the service stopped. */
+  isDisabled = false;
   /** Why it last exited, until the operator has acted on that. */
   exitError: SyncerError | undefined;
   readonly #world: World;
@@ -76,9 +79,25 @@ export class Instance extends Host {
   }
 
   override start(): void {
+    if (this.isDisabled) return;
     super.start();
     this.#world.note('start', this);
     this.after(0, () => void this.#run());
+  }
+
+  /** Runs a command in place of the service. Returns `done`, `killed` or its error message. */
+  async runCommand(command: (context: Context) => Promise<unknown>): Promise<string> {
+    let outcome = 'killed';
+    super.start();
+    this.after(0, async () => {
+      const error = await command(this.#context).then(() => undefined, toSyncerError);
+      if (error?.code === 'INTERNAL') throw error;
+      outcome = error?.message ?? 'done';
+      this.after(0, () => this.crash());
+    });
+    if (!(await this.#world.until(() => !this.isUp, 200_000))) throw new Error('a command hangs');
+    this.#world.note('command ended', this, outcome);
+    return outcome;
   }
 
   restartOn(disk: Disk): void {
@@ -105,7 +124,7 @@ export class Instance extends Host {
     this.#world.note(`${moment} ${this.#writes.get(path)}`, this);
   }
 
-  async #run(): Promise<void> {
+  get #context(): Context {
     const flags = {
       mode: 'replica',
       join: true,
@@ -119,8 +138,11 @@ export class Instance extends Host {
       ...this.#flags,
     };
     const logger = createLogger({ log: (fields, text) => this.#log(fields, text) });
-    const context = { config: loadConfig(flags, {}), environment: {}, logger };
-    this.#server = new Server(context, modeContext => new ReplicaMode(modeContext));
+    return { config: loadConfig(flags, {}), environment: {}, logger };
+  }
+
+  async #run(): Promise<void> {
+    this.#server = new Server(this.#context, modeContext => new ReplicaMode(modeContext));
     const error = await this.#server.run().then(() => undefined, toSyncerError);
     this.after(0, () => {
       this.#world.note(`exit with ${error?.code ?? 0}`, this, error?.message);
@@ -141,6 +163,7 @@ export class Instance extends Host {
     if (file.endsWith('.log')) return 'a log sync';
     if (/\d|\.db$/.test(file)) return 'a snapshot';
     if (file === 'standby.json' && contents.includes('"ended"')) return 'an ended standby.json';
+    if (file === 'adoption.json') return `adoption ${JSON.parse(contents.toString()).step}`;
     if (file !== 'switchover.json') return file;
     const { count, pending, failback } = parseRecord(contents);
     const previous = recordOn(this.disk);

@@ -3,11 +3,14 @@ import { type Entry, EntryType } from '../../../src/etcd/wire/types.ts';
 import { publishedBy } from '../../../src/replica/core/proposal.ts';
 import { MIN_SKIPPED_REVISIONS } from '../../../src/replica/core/skip-revisions.ts';
 import { isCopyTerm } from '../../../src/replica/core/terms.ts';
-import { type AppliedState, type Write, writesOf } from './etcd/applied-state.ts';
+import { type AppliedState, WRITE_PREFIX, type Write, writesOf } from './etcd/applied-state.ts';
 import type { ModelMember } from './etcd/member.ts';
 import { DATA_DIR, type Instance } from './instance.ts';
 import type { Host } from './machine/host.ts';
 import type { Cluster, World } from './world.ts';
+
+/** A client's write to a cluster that is being adopted. */
+export const STRAY_KEY = `${WRITE_PREFIX}stray`;
 
 interface ClusterHistory {
   readonly entries: Map<number, Entry>;
@@ -47,12 +50,16 @@ export class Invariants {
   allowsSnapshots = true;
   /** True while a process may be running on an outdated copy of its data directory. */
   allowsRefusals = false;
+  /** The cluster that is meant to have a leader of its own: before an adoption, or after a release. */
+  independent: Cluster | undefined;
   readonly #world: World;
   readonly #histories: readonly [ClusterHistory, ClusterHistory];
   readonly #writes = new Map<string, Write>();
   /** The writes after which another has been applied. */
   readonly #succeeded = new Set<string | undefined>();
   #failover: Failover | undefined;
+  /** From an adoption's point of no return until the clusters have converged. */
+  #adopted: Cluster | undefined;
 
   constructor(world: World) {
     const history = (): ClusterHistory => ({
@@ -66,6 +73,7 @@ export class Invariants {
     world.listeners.add((event, host) => {
       if (event === 'down') this.#failover?.requestedAt.delete(host);
       if (event === 'after failback seeding') this.#fenceOldSource();
+      if (event === 'after adoption preparing') this.#fenceAdopted();
     });
   }
 
@@ -77,6 +85,7 @@ export class Invariants {
 
   /** Call this when one cluster follows the other again. No write may be missing without a trace. */
   converged(): void {
+    this.#adopted = undefined;
     this.#failover = undefined;
     const kept = new Set(
       this.#world.members.flatMap(({ state }) => writesOf(state)).map(({ key }) => key),
@@ -98,7 +107,8 @@ export class Invariants {
     const { realTerms } = this.#historyOf(cluster);
     if (realTerms.has(term)) throw new Error(`${name} is the second leader in term ${term}`);
     realTerms.add(term);
-    if (isCopyTerm(term)) return;
+    if (isCopyTerm(term) || this.independent !== undefined) return;
+    if (cluster === this.#adopted) throw new Error(`${name} was elected in an adopted cluster`);
     const failover = this.#failover;
     if (cluster !== failover?.oldSource) this.primary = cluster;
     else if (failover.isFenced) throw new Error(`${name} was elected in a fenced cluster`);
@@ -114,6 +124,8 @@ export class Invariants {
     if (holders.length < cluster.members.length / 2)
       throw new Error(`${name} commits an entry that most real members lack`);
     const other = this.#world.otherThan(cluster);
+    // An adopted cluster has no entries of etcd-syncer until it is seeded. `elected` guards it.
+    if (this.independent !== undefined || this.#adopted === other) return;
     const { realTerms } = this.#historyOf(other);
     const led = other.members.filter(({ log }) => !realTerms.has(log.last.term));
     if (led.length <= other.members.length / 2 && this.#failover === undefined)
@@ -132,7 +144,9 @@ export class Invariants {
     else if (known.term !== entry.term || !hasSameEffect(known, entry))
       throw new Error(`a committed entry was replaced: ${name} applied another at ${entry.index}`);
     if (state.lastWrite === undefined || state.lastWrite === before.lastWrite) return;
-    this.#appliedWrite(member, state.lastWrite);
+    if (cluster === this.independent && state.lastWrite.key === STRAY_KEY)
+      this.#world.note('stray write', member);
+    else this.#appliedWrite(member, state.lastWrite);
     const { commonRevision = 0 } = JSON.parse(state.promotionKey ?? '{}');
     if (commonRevision > 0 && state.revision <= commonRevision + MIN_SKIPPED_REVISIONS)
       throw new Error(`${name} applied a write before the revisions were skipped`);
@@ -146,6 +160,7 @@ export class Invariants {
     // See "With several instances" in docs/switchover.md.
     const lacksEntries = error?.code === 'SWITCHOVER_UNDER_WAY' && /lacks/.test(error.message);
     if (lacksEntries && this.#world.instances.length > 1) return;
+    if (error?.code.startsWith('ADOPTION_') && (this.independent ?? this.#adopted)) return;
     if (isHalfPromoted(error) && this.#failover !== undefined) return;
     if (error === undefined ? isRequested : this.allowsRefusals && error.code !== 'INTERNAL')
       return;
@@ -177,6 +192,14 @@ export class Invariants {
     if (failover.oldSource.members.some(({ leading }) => leading))
       throw new Error('a failback overwrites a cluster that has a leader');
     failover.isFenced = true;
+  }
+
+  #fenceAdopted(): void {
+    this.#adopted = this.#world.otherThan(this.primary);
+    this.independent = undefined;
+    if (this.#adopted.members.some(({ leading }) => leading))
+      throw new Error('an adoption overwrites a cluster that has a leader');
+    if (this.#world.countOf('stray write') > 0) throw new Error('an adoption overwrites a write');
   }
 
   #historyOf(cluster: Cluster): ClusterHistory {

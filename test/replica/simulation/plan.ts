@@ -29,6 +29,8 @@ export const OPERATIONS = [
   [3, 'standby-only promotion'],
   [1, 'standby-only promotion during a switchover'],
   [3, 'release'],
+  [1, 'release and overwrite of the standby'],
+  [1, 'overwrite of the standby'],
 ] as const;
 export type Operation = (typeof OPERATIONS)[number][1];
 
@@ -71,6 +73,11 @@ export function crashPointsOf(operation: Operation): readonly string[] {
   return (WRITES[operation] ?? []).flatMap(write => [`before ${write}`, `after ${write}`]);
 }
 
+/** After these, the instances that have no virtual member must be able to ask for one. */
+export function needsShortForm(operation: Operation): boolean {
+  return operation.includes('overwrite');
+}
+
 export interface Plan extends Layout {
   readonly operations: readonly Operation[];
   /** Replaces the operations by a switchover that a copy of the data directory disturbs. */
@@ -99,5 +106,6 @@ export function drawPlan(dice: Dice): Plan {
     crashPoints: points.slice(0, dice.pick([0, 0, 1, 1, 2])),
     faultRate: dice.pick([0, 0, 0, 0, 0, 0, 0.003, 0.02]),
     isIdle: dice.chance(0.15),
+    adopts: dice.chance(0.3) || operations.some(needsShortForm),
   };
 }

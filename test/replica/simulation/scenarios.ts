@@ -1,6 +1,8 @@
 import assert from 'node:assert';
+import { STEPS, untilAdopted, writeDuring } from './adoption.ts';
 import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
+import { Disk } from './machine/disk.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
 import { insist, RELEASE, STANDBY_ONLY } from './recovery.ts';
@@ -73,6 +75,26 @@ export const SCENARIOS = {
     member.start();
     await waitFor(world, 'the member to lead', () => member.leading !== undefined);
     await operator.converge();
+  },
+
+  'crash-during-adoption': async (world: World): Promise<void> => {
+    const operator = new Operator(world);
+    world.populate({ sourceSize: 1, standbySize: 3, instances: 2, adopts: true });
+    const { crashPoints } = new Faults(world, operator, []);
+    for (const step of STEPS.slice(0, -1))
+      crashPoints.add(`before adoption ${step}`).add(`after adoption ${step}`);
+    assert(await untilAdopted(world), 'the adoption was refused');
+    await operator.converge();
+    assert.equal(crashPoints.size, 0);
+  },
+
+  'write-during-adoption': async (world: World): Promise<void> => {
+    world.populate({ sourceSize: 1, standbySize: 3, instances: 1, adopts: true });
+    const [instance] = world.instances as [Instance];
+    new Faults(world, new Operator(world), []).crashPoints.add('after adoption rolling-back');
+    writeDuring(world, 'adopting');
+    world.once('after adoption fencing', instance, () => instance.restartOn(new Disk()));
+    assert(!(await untilAdopted(world)), 'the write was not noticed');
   },
 
   'standby-only-killed': async (world: World): Promise<void> => {

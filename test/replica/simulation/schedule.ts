@@ -1,8 +1,9 @@
+import { adoptUnderFaults, overwriteStandby } from './adoption.ts';
 import { Copies } from './copies.ts';
 import { Faults } from './faults.ts';
 import { Instance } from './instance.ts';
 import { Operator } from './operator.ts';
-import { type Copy, drawPlan, type Operation } from './plan.ts';
+import { type Copy, drawPlan, needsShortForm, type Operation } from './plan.ts';
 import { RELEASE, runDisturbed, STANDBY_ONLY } from './recovery.ts';
 import { promoteWhileResizing, resizeBoth } from './resize.ts';
 import type { Cluster, World } from './world.ts';
@@ -52,6 +53,8 @@ export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>>
     loseInstances(stage, primary);
     await runDisturbed(world, RELEASE, primary);
   },
+  'release and overwrite of the standby': ({ world }) => overwriteStandby(world, true),
+  'overwrite of the standby': ({ world }) => overwriteStandby(world, false),
   takeover: async ({ world, operator, faults }: Stage): Promise<void> => {
     const fault = world.dice.pick(['kill', 'power loss', 'stop', 'freeze'] as const);
     faults.disable(operator.active, fault, 1_500 + world.dice.roll(3_000));
@@ -63,7 +66,9 @@ export async function randomSchedule(world: World, only?: Operation): Promise<vo
   const { dice, network, invariants } = world;
   const plan = { ...drawPlan(dice), ...(only && { operations: [only], copy: undefined }) };
   const operator = new Operator(world);
+  if (only && needsShortForm(only)) plan.adopts = true;
   world.populate({ ...plan, mayGrow: plan.operations.some(name => name.includes('resize')) });
+  if (plan.adopts && !(await adoptUnderFaults(world, operator))) return;
   await operator.converge();
   if (!plan.isIdle) startClients(world);
   // An instance that takes over may have an outdated record.

@@ -5,7 +5,7 @@ import { Dice } from '../../oracle/dice.ts';
 import { encodePut, membershipOf, WRITE_PREFIX } from './etcd/applied-state.ts';
 import { ModelMember, PEER_PORT } from './etcd/member.ts';
 import { Instance } from './instance.ts';
-import { Invariants } from './invariants.ts';
+import { Invariants, STRAY_KEY } from './invariants.ts';
 import { Host } from './machine/host.ts';
 import { Network } from './machine/network.ts';
 
@@ -28,6 +28,8 @@ export interface Layout {
   readonly mayGrow?: boolean;
   /** With two, they run under --ha. */
   readonly instances: 1 | 2;
+  /** True for the short form of the options, with an ordinary cluster as the destination. */
+  readonly adopts?: boolean;
 }
 
 type Listener = (event: string, host: Host) => void;
@@ -85,7 +87,7 @@ export class World {
   }
 
   /** Starts a source, an empty standby and the instances. */
-  populate({ sourceSize, standbySize, instances, mayGrow }: Layout): void {
+  populate({ sourceSize, standbySize, instances, mayGrow, adopts }: Layout): void {
     const [source, standby] = this.clusters;
     const virtualUrls = (size: number, port: number): string[] =>
       Array.from({ length: size + 1 }, (_, i) => `http://i${i % instances}:${port + i}`);
@@ -95,17 +97,28 @@ export class World {
     // A source that has discarded its first entries sends the learner a snapshot.
     const sourceBase = this.dice.chance(0.3) ? { index: 50, term: 2 } : { index: 0, term: 0 };
     this.#bootstrap(source, sourceSize, [], sourceBase);
-    this.#bootstrap(standby, standbySize, atStandby, { index: 2 * standbySize + 1, term: 1 });
-    const first = this.dice.pick(source.members);
-    first.after(0, () => first.hup(false));
+    this.#bootstrap(standby, standbySize, adopts ? [] : atStandby, {
+      index: 2 * standbySize + 1,
+      term: 1,
+    });
+    if (adopts) this.invariants.independent = standby;
+    for (const { members } of adopts ? this.clusters : [source]) {
+      const first = this.dice.pick(members);
+      first.after(0, () => first.hup(false));
+    }
     for (let i = 0; i < instances; i += 1) {
       const isOwn = (url: string): boolean => url.includes(`//i${i}:`);
-      const flags = {
-        ha: instances > 1,
-        sourceEndpoints: source.members.map(({ clientUrl }) => clientUrl),
+      const handMade = {
         standbyPeers: standby.members.map(({ peerUrl }) => peerUrl),
         standbyListenPeerUrls: offered.filter(isOwn),
         switchoverListenPeerUrls: atSource.filter(isOwn),
+      };
+      const flags = {
+        ha: instances > 1,
+        sourceEndpoints: source.members.map(({ clientUrl }) => clientUrl),
+        ...(adopts
+          ? { destEndpoints: standby.members.map(({ clientUrl }) => clientUrl) }
+          : handMade),
       };
       this.instances.push(new Instance(this, flags, `i${i}`));
     }
@@ -118,11 +131,11 @@ export class World {
   }
 
   /** Submits a client's write, and returns its key. */
-  write(member: ModelMember): string {
-    const key = `${WRITE_PREFIX}${++this.#writes}`;
+  write(member: ModelMember, key = `${WRITE_PREFIX}${++this.#writes}`): string {
     const { requests } = member;
     this.invariants.submitted(key);
-    if (requests.hasPublished)
+    const isInUse = member.cluster !== this.invariants.independent || key === STRAY_KEY;
+    if (requests.hasPublished && isInUse)
       member.after(0, () => void requests.submit(EntryType.Normal, id => encodePut(key, id)));
     return key;
   }

@@ -8,7 +8,10 @@ const nothing = (): undefined => undefined;
 export const ADMIN_TOKEN = 'the-token-of-the-simulation';
 export const readSecretFile = (): string => ADMIN_TOKEN;
 
-export const lockDirectory = async (): Promise<unknown> => ({ release: nothing });
+export const lockDirectory = async (): Promise<unknown> => ({
+  release: nothing,
+  [Symbol.asyncDispose]: nothing,
+});
 export const openAdminSocket = nothing;
 
 /** Of node:tls. No URL has TLS, so no failure has a TLS diagnosis. */

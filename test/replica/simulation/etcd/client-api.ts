@@ -64,8 +64,8 @@ const METHODS: Readonly<Record<string, Method>> = {
     const digest = createHash('sha256').update(database).digest();
     return new Writer().bytesField(3, Buffer.concat([database, digest]));
   },
-  'Cluster/MemberList': async member => {
-    await read(member);
+  'Cluster/MemberList': async (member, request) => {
+    if (pb.MemberListRequest.decode(request).linearizable) await read(member);
     const members = [...member.membership.members.values()].map(describe);
     return pb.MemberListResponse.encode({ header: headerOf(member), members });
   },
