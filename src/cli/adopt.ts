@@ -62,15 +62,13 @@ function reportText(report: AdoptReport, ha: boolean): string {
   const { source, destination, virtual_members, warnings, adopted, saved } = report;
   const others = ha ? ' Then start the other instances with empty data directories.' : '';
   return [
-    `Cluster ${destination.cluster_id} ${adopted ? 'is now' : 'can become'} the standby of cluster ${source.cluster_id}.`,
-    `  members          ${destination.members.join(', ')}`,
-    `  its data         ${destination.contents ?? 'none'}`,
+    `Cluster ${destination} ${adopted ? 'is now' : 'can become'} the standby of cluster ${source}.`,
+    `  members          ${report.members.join(', ')}`,
+    ...(report.contents === undefined ? [] : [`  its data         ${report.contents}`]),
     `  virtual members  ${virtual_members.join(', ')}`,
     ...(saved === undefined ? [] : [`  saved in         ${saved}`]),
     ...warnings.map(text => `  warning: ${text}`),
-    ...(adopted
-      ? [`Start \`etcd-syncer run --join\` with the same options to seed it.${others}`]
-      : []),
+    ...(adopted ? [`Start \`etcd-syncer run\` with the same options to seed it.${others}`] : []),
     '',
   ]
     .map(printable)

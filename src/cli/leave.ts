@@ -64,11 +64,19 @@ async function leaveBoth(config: Config): Promise<void> {
   const signal = interruptSignal('the release is unfinished: run the same command again');
   const released = await releaseStandby(contextOf(config, stderrLogger(config)), signal);
   const cluster = `Cluster ${released.clusterId.toString(16)} (${printable(released.members)})`;
-  for (const id of released.learners)
+  for (const id of released.learners?.removed ?? [])
     process.stdout.write(`Removed learner ${id.toString(16)} from the source.\n`);
   process.stdout.write(
     released.wasStandby
       ? `${cluster} is released: it has its own leader, and accepts writes.\n`
       : `${cluster} has no virtual members, so there was nothing to release.\n`,
   );
+  for (const id of released.learners?.kept ?? [])
+    process.stdout.write(
+      `The source has another learner. If it is a lost instance's, run \`etcdctl member remove ${id.toString(16)}\` there.\n`,
+    );
+  if (existsSync(config.dataDir.instances))
+    process.stdout.write(
+      'Run this command for the other instances too, or they take it for a promotion.\n',
+    );
 }

@@ -1,12 +1,18 @@
 import { utf8ToByteString } from '../base/model/bytes.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import type { Context } from '../config/context.ts';
-import { standbyFilesOf } from '../config/load.ts';
-import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { loadLogin, type Side, standbyFilesOf } from '../config/load.ts';
+import { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { readHeader } from '../etcd/client/header.ts';
+import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { PeerHttp } from '../transport/peer-http.ts';
 import { discoverStandby } from './cluster/standby-cluster.ts';
-import { withStandbyPeers } from './membership/locate-standby.ts';
+import {
+  maySendSourceLogin,
+  standbyClientFiles,
+  withStandbyPeers,
+} from './membership/locate-standby.ts';
 import { ClientPorts, tryEachPort } from './peer/client-ports.ts';
 
 export interface DestinationAccess extends Disposable {
@@ -42,4 +48,26 @@ export async function openStandbyClient(context: Context): Promise<DestinationAc
     close();
     throw error;
   }
+}
+
+/** Falls back to the source's login, because seeding replaces --dest-user with the source's users. */
+export async function openAtEndpoints(context: Context): Promise<EtcdClient> {
+  const { config, environment, logger } = context;
+  const endpoints = config.destEndpoints;
+  const open = async (side: Side): Promise<EtcdClient> => {
+    const login = loadLogin(side, config, environment);
+    const tls = await TlsSource.open(standbyClientFiles(config), logger);
+    return new EtcdClient({ endpoints, tls, ...login });
+  };
+  if (config.sourceUser === undefined || !maySendSourceLogin(config)) return await open('dest');
+  using trial = await open('dest');
+  const key = utf8ToByteString(config.checkpointPrefix);
+  // The command itself reports any other failure.
+  const isRejected = await tryEachEndpoint(endpoints, () => readHeader(trial, key)).then(
+    () => false,
+    error =>
+      ['authentication failed', 'user name is empty'].some(text => isEtcdError(error, text)) ||
+      (config.destUser === undefined && isEtcdError(error, 'permission denied')),
+  );
+  return await open(isRejected ? 'source' : 'dest');
 }

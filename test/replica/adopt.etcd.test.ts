@@ -95,7 +95,7 @@ test('a mirror is converted, seeded again after a divergence, and released', asy
   await instance.kill();
   writeFileSync(join(instance.dataDir, 'standby-diverged'), 'the hashes differ\n');
   const report = JSON.parse(await pair.succeed(instance, ...overwrite));
-  expect(report.destination.origin).toBe('standby');
+  expect(report.origin).toBe('standby');
   expect(readFileSync(report.saved).includes('key-1')).toBe(true);
   instance.start();
   await pair.expectReplication(a);

@@ -127,6 +127,17 @@ export class Adopter {
     await this.#pollUntil(advance, poll, signal);
   }
 
+  /** Resolves once no member would forget a virtual member in a crash. They must have a leader. */
+  async makeAdoptionDurable(signal: AbortSignal): Promise<void> {
+    const pending = new Set(this.#plan.real);
+    const poll = async (member: Member, until: AbortSignal): Promise<void> => {
+      await this.#read(member, until);
+      if (pending.has(member.id)) await this.#syncCommitIndex(member);
+      pending.delete(member.id);
+    };
+    await this.#pollUntil(() => pending.size === 0, poll, signal);
+  }
+
   /** Hands entries to a member, which forwards them to its leader once it has one. Never rejects. */
   async propose(member: Member, entries: readonly Entry[]): Promise<void> {
     await this.#ports.tryPropose(member, entries);
@@ -201,7 +212,7 @@ export class Adopter {
 
   /**
    * etcd syncs its commit index only together with an entry. Without one more, a member that
-   * crashes forgets the last removal, and waits for that virtual member's vote.
+   * crashes forgets the last membership change.
    */
   async #syncCommitIndex(member: Member): Promise<void> {
     await this.#ports.propose(member, [entryOf(EntryType.Normal, encodeNoOp(requestId(0n)))]);

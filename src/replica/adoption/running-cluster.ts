@@ -47,7 +47,7 @@ export class RunningCluster implements Disposable {
     await this.within(
       () => `${this.#name} to add the virtual members: ${this.adopter.summary}`,
       signal,
-      until => this.adopter.adopt(until),
+      until => this.adopter.adopt(until).then(() => this.adopter.makeAdoptionDurable(until)),
     );
   }
 

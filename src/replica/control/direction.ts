@@ -35,7 +35,7 @@ import { OPEN_GATE } from '../session/commit-gate.ts';
 import type { ReplicaSessionOptions } from '../session/session.ts';
 import { replicaStatus } from '../session/status.ts';
 import { Adoption } from '../setup/steps.ts';
-import { findAdoption } from './find-adoption.ts';
+import { findAdoption, isReserved, resumed } from './find-adoption.ts';
 import { findStandby } from './find-standby.ts';
 import { HaInstance } from './ha-instance.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
@@ -132,7 +132,7 @@ export class Direction {
     const { dataDir } = this.context.config;
     // An overwrite that is past its point of no return deletes the markers.
     const interrupted = this.purpose === 'replicate' && (await adoptionFile(dataDir).read());
-    if (interrupted) return await this.#planAdoption(interrupted);
+    if (interrupted) return await this.#planAdoption(resumed(interrupted, this.context.config));
     const markers = this.purpose === 'replicate' ? await readEndMarkers(dataDir) : undefined;
     if (markers !== undefined) return { kind: 'end-marker', ...markers };
     return await followUnlessDiverged(dataDir, () => this.#findClusters());
@@ -213,15 +213,17 @@ export class Direction {
     const sourceId =
       planned?.learner.clusterId ?? (await findClusterId(context, identifyRaftSource, signal));
     const hasEndedReplication = summary?.hasEndedReplication === true;
-    if (config.managesStandby && purpose === 'replicate') {
+    const find = (): Promise<StandbyCluster> =>
+      findStandby(context, { tls, sourceId, hasEndedReplication, signal });
+    const mayAdopt = config.managesStandby && purpose === 'replicate';
+    const known = planned?.cluster ?? (mayAdopt ? undefined : await find());
+    if (known === undefined || (purpose === 'replicate' && isReserved(known))) {
       const locate = (): Promise<void> => records.locateStandby();
       const found = { source: this.#source, sourceId, peers, instances, locate, askInstances };
       const adoption = await findAdoption(context, found);
       if (adoption !== undefined) return await this.#planAdoption(adoption);
     }
-    const cluster =
-      planned?.cluster ??
-      (await findStandby(context, { tls, sourceId, hasEndedReplication, signal }));
+    const cluster = known ?? (await find());
     const storage = await openLearnerStorage(context, sourceId);
     this.#parts = {
       source: this.#source,

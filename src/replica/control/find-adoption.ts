@@ -1,13 +1,21 @@
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import type { Config } from '../../config/options.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { findCluster, refuseOtherSource } from '../../sources/raft/learner-member.ts';
 import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
+import { reservationIn } from '../cluster/adoption-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
+import { isOwn } from '../cluster/own-members.ts';
+import { isSeeded, isVirtual, type StandbyCluster } from '../cluster/standby-cluster.ts';
+import { MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
+import { CONFIRM_MS, FAST_POLL_MS } from '../membership/standby-members.ts';
+import { ClientPorts } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
@@ -18,7 +26,7 @@ import { readRecordedClusters, readRecordSummary } from '../records/leader-recor
 import { sourceIn } from '../recovery/members.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
 import { settle } from '../recovery/survey.ts';
-import { detectStage } from '../setup/detect.ts';
+import { detectStage, type Stage } from '../setup/detect.ts';
 import { planAdoption } from '../setup/plan.ts';
 import { waitingFor } from '../setup/refusals.ts';
 
@@ -53,6 +61,18 @@ export async function findAdoption(
   });
 }
 
+/** Rolls an interrupted adoption back if the options have come to name another cluster. */
+export function resumed(record: AdoptionRecord, { standbyPeers }: Config): AdoptionRecord {
+  const isWanted = record.cluster.real.some(member => isOwn(member, standbyPeers));
+  return isWanted || record.step === 'preparing' ? record : { ...record, step: 'rolling-back' };
+}
+
+/** True for a cluster that looks like a hand-made standby, but has been adopted and may have data. */
+export function isReserved(cluster: StandbyCluster): boolean {
+  const { clusterId, virtual: members } = cluster;
+  return !isSeeded(cluster) && reservationIn({ clusterId, members }) !== undefined;
+}
+
 async function findOnce(
   context: ModeContext,
   options: FindAdoptionOptions,
@@ -60,17 +80,36 @@ async function findOnce(
   const { config, signal } = context;
   const { sourceId, peers, locate } = options;
   await locate();
-  const stage = await detectStage(context, peers.http);
+  const stage = await detectLastingStage(context, peers.http);
   if (stage.kind === 'reserved') return { ...stage.record, sourceId };
-  const { view } = stage;
-  if (stage.kind === 'standby' || (await isPromoted(context, options, view))) return undefined;
+  if (stage.kind === 'standby' || (await hasEnded(config))) return undefined;
 
+  // To the checks below, a released standby looks like a promoted one.
   const identity = await config.dataDir.identity.read();
   if (identity !== undefined) await refuseIfLeft(config.dataDir, identity.memberId);
+  const { view, doubt } = stage;
+  if (await isPromoted(context, options, view)) return undefined;
+  if (doubt !== undefined) throw doubt;
   if (config.ha) await followReversal(context, options, view);
   const { record } = await planAdoption(context, { view, peers, signal });
   refuseOtherSource({ clusterId: sourceId }, record.sourceId);
   return record;
+}
+
+/** A former source that has just started serves old lists, which lack its virtual members. */
+async function detectLastingStage(context: ModeContext, http: PeerHttp): Promise<Stage> {
+  const { config, signal } = context;
+  const mayReplay = (await config.dataDir.clusterId()) !== undefined && !(await hasEnded(config));
+  for (let waitedMs = 0; ; waitedMs += FAST_POLL_MS) {
+    const stage = await detectStage(context, http);
+    if (stage.kind !== 'ordinary' || !mayReplay || waitedMs >= CONFIRM_MS) return stage;
+    await pause(FAST_POLL_MS, signal);
+  }
+}
+
+async function hasEnded({ dataDir }: Config): Promise<boolean> {
+  const summary = await readRecordSummary(dataDir.standby);
+  return summary?.hasEndedReplication === true || (await isMarkedPromoted(dataDir));
 }
 
 /** A cluster that was created again may have the same ID, but has never removed a virtual member. */
@@ -81,8 +120,7 @@ async function isPromoted(
 ): Promise<boolean> {
   const { config, logger } = context;
   const { dataDir } = config;
-  const { leader, hasEndedReplication } = (await readRecordSummary(dataDir.standby)) ?? {};
-  if (hasEndedReplication || (await isMarkedPromoted(dataDir))) return true;
+  const leader = (await readRecordSummary(dataDir.standby))?.leader;
   const members = listed.filter(hasPublished);
   if ((await readRecordedClusters(dataDir.standby))?.standby === clusterId) {
     if (leader === undefined) return true;
@@ -90,9 +128,12 @@ async function isPromoted(
     const { values } = await settle(members.map(member => ports.hasRemoved(member, leader)));
     return values.includes(true);
   }
-  // A new cluster is expected to reject the source's login.
-  const quiet = { ...context, logger: logger.child({}, { level: 'error' }) };
-  return await importPromotionKey(quiet, { members, http, peerTls }, sourceId);
+  // The source's login is not sent to a new cluster.
+  const options = { members, http, peerTls };
+  using clientPorts = new ClientPorts(context, options);
+  const metrics = await (await clientPorts.find()).flat()[0]?.metrics();
+  const revision = metrics?.value('etcd_debugging_mvcc_current_revision') ?? 0;
+  return revision > MIN_SKIPPED_REVISIONS && (await importPromotionKey(context, options, sourceId));
 }
 
 /**

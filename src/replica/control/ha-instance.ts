@@ -293,12 +293,14 @@ export class HaInstance implements Instance {
         ? await requestEnrolment(this.#context, { sourceId, cluster, active, peers, signal }).catch(
             errorText,
           )
-        : 'no other instance is active';
+        : 'no other instance is active. If all are lost, see `etcd-syncer explain STANDBY_NOT_ENROLLED`';
       const text = `this instance has no virtual member yet: ${reason ?? 'it has asked for one'}`;
       const isNew = reason !== undefined && text !== this.#notEnrolled?.message;
-      this.#notEnrolled = new SyncerError('STANDBY_NOT_ENROLLED', text);
+      const error = new SyncerError('STANDBY_NOT_ENROLLED', text);
+      this.#notEnrolled = error;
+      this.#parts.promoter.refuseWaiting(() => error);
       await pause(ENROL_MS, signal);
-      if (isNew) errors.report(this.#notEnrolled);
+      if (isNew) errors.report(error);
     }
   }
 

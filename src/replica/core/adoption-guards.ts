@@ -105,7 +105,7 @@ export function findDataBlockers(
   const command = `\`etcd-syncer adopt --overwrite=${id}\``;
   if (origin === 'promoted' && (data !== undefined || request === undefined))
     return [
-      `${subject} ${DOUBTS.promoted}. ${FAIL_BACK}. Only to discard its data, run ${command}`,
+      `${subject} ${DOUBTS.promoted}. ${FAIL_BACK}. Only to discard its data, run ${command} with --force`,
     ];
   if (origin === 'standby' || origin === 'standby-of-other')
     return [`${subject} is a standby already. To save its data and seed it again, run ${command}`];

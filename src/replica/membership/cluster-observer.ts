@@ -163,6 +163,18 @@ export class ClusterObserver {
     const urls = await this.#urlsToAsk(side, expectedId === undefined);
     const views = await this.#ask(side, urls);
     if (!isSource && count === this.#record().count) this.#checkDetached(views, urls);
+    // A member that has lost its disk may run alone, with the list that the standby has grown from.
+    const isSplinter = !isSource && 2 * views.length < Math.min(members.length, urls.length);
+    if (
+      isSplinter &&
+      views.some(
+        view =>
+          isExpected(view) &&
+          !view.members.some(isVirtual) &&
+          2 * view.members.length < members.length,
+      )
+    )
+      return;
     if (views.some(isExpected)) return await this.#update(side, views.filter(isExpected), urls);
     const mayHaveMoved = side === 'standby' && !isSource && config.standbyPeers.length === 0;
     if (views.length === 0 && mayHaveMoved) return await this.#locate();
@@ -238,7 +250,9 @@ export class ClusterObserver {
       ...(config.derivesVirtualUrls && virtualUrls && { virtualUrls }),
     };
     if (isDeepStrictEqual(known, this.#observed[side])) return;
-    this.#observed = { ...this.#observed, [side]: known };
+    // If the other side has the same ID, it was stored while the endpoints were swapped.
+    const isMirrored = this.#observed[roleAfter(1, side)]?.clusterId === clusterId;
+    this.#observed = { ...(!isMirrored && this.#observed), [side]: known };
     await this.#writes
       .run(() => knownClustersFile(config.dataDir).write(this.#observed))
       .catch((error: unknown) =>

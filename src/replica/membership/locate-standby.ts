@@ -1,11 +1,14 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import type { Context } from '../../config/context.ts';
-import { loadLogin, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
+import { loadLogin, type Side, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
+import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { listMembers } from '../../sources/raft/source-members.ts';
 import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { hasPublished } from '../cluster/attributes.ts';
@@ -54,12 +57,30 @@ export async function locateStandby(context: Context): Promise<string[]> {
   throw new SyncerError('STANDBY_UNREACHABLE', text);
 }
 
+/** Without files of its own, the standby is assumed to share the source's CA. */
+export function standbyClientFiles(config: Config): TlsFiles {
+  const files = tlsFilesOf('dest', config);
+  const sharesFiles = config.destEndpoints.every(isSecure) && !Object.values(files).some(Boolean);
+  return sharesFiles ? tlsFilesOf('source', config) : files;
+}
+
+/** False if that would send a password in clear text that TLS protects at the source. */
+export function maySendSourceLogin(config: Config): boolean {
+  const usesTls = (side: Side): boolean =>
+    config[`${side}Endpoints`].every(
+      url => isSecure(url) || (!url.includes('://') && config[`${side}Cacert`] !== undefined),
+    );
+  return usesTls('dest') || !usesTls('source');
+}
+
+function isSecure(url: string): boolean {
+  return url.startsWith('https:');
+}
+
 /** A login comes last, because it needs a leader. Once seeded, a standby has the source's users. */
 async function listAt(context: Context, endpoint: string): Promise<ClusterView> {
   const { config, environment } = context;
-  const isSecure = (url: string): boolean => url.startsWith('https:');
-  const isDowngrade = !isSecure(endpoint) && config.sourceEndpoints.some(isSecure);
-  const logins = (isDowngrade ? (['dest'] as const) : (['dest', 'source'] as const))
+  const logins = (maySendSourceLogin(config) ? (['dest', 'source'] as const) : (['dest'] as const))
     .map(side => loadLogin(side, config, environment))
     .filter(({ user }) => user !== undefined);
   let failure: unknown;
@@ -67,6 +88,7 @@ async function listAt(context: Context, endpoint: string): Promise<ClusterView> 
     try {
       return await listAs(context, endpoint, login);
     } catch (error) {
+      if (login !== ANONYMOUS && !isEtcdError(error, 'authentication failed')) throw error;
       failure = error;
     }
     const view = login === ANONYMOUS ? await listAtUsualPeerPort(context, endpoint) : undefined;
@@ -80,9 +102,7 @@ async function listAs(
   endpoint: string,
   login: Login,
 ): Promise<ClusterView> {
-  const files = tlsFilesOf('dest', config);
-  const sharesFiles = endpoint.startsWith('https:') && !Object.values(files).some(Boolean);
-  const tls = await TlsSource.open(sharesFiles ? tlsFilesOf('source', config) : files, logger);
+  const tls = await TlsSource.open(standbyClientFiles(config), logger);
   using client = new EtcdClient({ endpoints: [endpoint], tls, deadlineMs: DEADLINE_MS, ...login });
   client.requiresLeader = false;
   return await listMembers(client, { linearizable: false });

@@ -1,4 +1,3 @@
-import { join } from 'node:path';
 import type { Context } from '../../config/context.ts';
 import { standbyFilesOf } from '../../config/load.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -6,37 +5,32 @@ import { isVirtual } from '../cluster/standby-cluster.ts';
 import { type AdoptRequest, describeContents, type Origin } from '../core/adoption-guards.ts';
 import { withStandbyPeers } from '../membership/locate-standby.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
-import { adoptionFile } from '../records/adoption-record.ts';
+import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts';
 import { withStoredDirection } from '../records/direction.ts';
 import { knownClustersFile, urlsOf } from '../records/known-clusters.ts';
 import { detectStage } from './detect.ts';
-import { ownLearners } from './own-learners.ts';
 import { type AdoptionPlan, planAdoption } from './plan.ts';
 import { lockStopped, refuse, refuseDuringOperation } from './refusals.ts';
 import { Adoption } from './steps.ts';
 
 /* `etcd-syncer adopt`: the adoptions that `run` does not take upon itself. */
 
-const NEVER = new AbortController().signal;
 /** The checks are repeated if the confirmation has taken longer than this. */
 const RECHECK_MS = 100;
 
 /** The result of `adopt --json`. */
 export interface AdoptReport {
-  readonly source: { readonly cluster_id: string; readonly revision: number };
-  readonly destination: {
-    readonly cluster_id: string;
-    readonly revision: number;
-    readonly members: readonly string[];
-    readonly origin: Origin;
-    /** Absent if it is empty. */
-    readonly contents?: string | undefined;
-  };
+  readonly source: string;
+  readonly destination: string;
+  readonly members: readonly string[];
+  /** These two describe the destination's data. They are absent if an earlier run has planned. */
+  readonly origin?: Origin;
+  readonly contents?: string;
   readonly virtual_members: readonly string[];
   readonly warnings: readonly string[];
   readonly adopted: boolean;
   /** The snapshot of the destination's former data. */
-  readonly saved?: string;
+  readonly saved?: string | undefined;
 }
 
 export interface AdoptOptions extends AdoptRequest {
@@ -59,11 +53,16 @@ export async function adoptDestination(
   using peers = await openPeerClient(standbyFilesOf(directed.config), given.logger);
   const interrupted = await adoptionFile(given.config.dataDir).read();
   refuse(dryRun && interrupted && 'an adoption is unfinished: `adopt` or `run` ends it');
-  if (interrupted) await new Adoption(directed, interrupted, peers, signal).run();
+  if (interrupted !== undefined) {
+    const step = interrupted.step === 'preparing' ? 'preparing' : 'rolling-back';
+    const adoption = new Adoption(directed, { ...interrupted, step }, peers, signal);
+    if (await adoption.run())
+      return { ...reportOf(interrupted), adopted: true, saved: adoption.saved };
+  }
 
   const context = await withStandbyPeers(directed);
   let plan = await makePlan(context, peers, options);
-  const report = await reportOf(context, plan);
+  const report = reportOfPlan(plan);
   if (dryRun) return report;
   const askedMs = performance.now();
   await confirm(report);
@@ -71,11 +70,10 @@ export async function adoptDestination(
   if (directed.config.standbyPeers.length === 0) await rememberStandby(context, plan);
 
   signal.throwIfAborted();
-  const adoption = new Adoption(context, plan.record, peers, NEVER);
+  const adoption = new Adoption(context, plan.record, peers, new AbortController().signal);
   signal.addEventListener('abort', () => void adoption.runner.abort(signal.reason));
   refuse(!(await adoption.run()) && 'another etcd-syncer is adopting the destination');
-  const saved = options.overwrite !== undefined && join(adoption.folder, 'snapshot.db');
-  return { ...report, adopted: true, ...(saved && { saved }) };
+  return { ...report, adopted: true, saved: adoption.saved };
 }
 
 async function makePlan(
@@ -83,7 +81,9 @@ async function makePlan(
   peers: PeerClient,
   { signal, overwrite, force }: AdoptOptions,
 ): Promise<AdoptionPlan> {
-  const { kind, view } = await detectStage(context, peers.http);
+  const stage = await detectStage(context, peers.http);
+  if (stage.kind === 'ordinary' && stage.doubt) throw stage.doubt;
+  const { kind, view } = stage;
   refuse(
     kind !== 'ordinary' &&
       !view.members.some(isVirtual) &&
@@ -99,28 +99,23 @@ async function rememberStandby({ config }: Context, { record }: AdoptionPlan): P
   await knownClustersFile(config.dataDir).write({ standby });
 }
 
-async function reportOf(context: Context, plan: AdoptionPlan): Promise<AdoptReport> {
-  const { record, source, destination } = plan;
-  const { contents, origin } = destination;
-  const own = await ownLearners(context, source.members);
-  const other = source.members.find(member => member.isLearner && !own.includes(member));
-  const warnings = [
-    other &&
-      `the source has a learner that is not this data directory's, ${formatId(other.id)}: if it is another instance's, run \`etcd-syncer leave\` there`,
-    contents.revision > source.revision &&
-      `the destination's revision falls from ${contents.revision} to ${source.revision}: restart any client that has used it`,
-  ];
+function reportOf({ sourceId, cluster }: AdoptionRecord): AdoptReport {
   return {
-    source: { cluster_id: formatId(source.clusterId), revision: source.revision },
-    destination: {
-      cluster_id: formatId(destination.clusterId),
-      revision: contents.revision,
-      members: record.cluster.real.map(({ name }) => name),
-      origin,
-      contents: describeContents(contents),
-    },
-    virtual_members: urlsOf(record.cluster.virtual, 'peerUrls'),
-    warnings: warnings.filter(text => typeof text === 'string'),
+    source: formatId(sourceId),
+    destination: formatId(cluster.clusterId),
+    members: cluster.real.map(({ name }) => name),
+    virtual_members: urlsOf(cluster.virtual, 'peerUrls'),
+    warnings: [],
     adopted: false,
   };
+}
+
+function reportOfPlan({
+  record,
+  source,
+  destination: { contents, origin },
+}: AdoptionPlan): AdoptReport {
+  const fall = `the destination's revision falls from ${contents.revision} to ${source.revision}: restart any client that has used it`;
+  const warnings = contents.revision > source.revision ? [fall] : [];
+  return { ...reportOf(record), origin, contents: describeContents(contents) ?? 'none', warnings };
 }

@@ -1,3 +1,4 @@
+import { toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import type { Context } from '../../config/context.ts';
@@ -24,11 +25,12 @@ export async function logInAtDestination(
 ): Promise<MemberClients> {
   const { config } = context;
   if (config.destUser === undefined) return await MemberClients.open(context, options);
-  const withoutSource = { ...config, sourceUser: undefined, sourceEndpoints: [] };
+  const withoutSource = { ...config, sourceUser: undefined, sourceEndpoints: config.destEndpoints };
   try {
     return await MemberClients.open({ ...context, config: withoutSource }, options);
   } catch (error) {
-    if (config.sourceUser === undefined) throw error;
+    const isRejected = isEtcdError(toSyncerError(error).cause, 'authentication failed');
+    if (config.sourceUser === undefined || !isRejected) throw error;
     return await MemberClients.open(context, options).catch(() => Promise.reject(error));
   }
 }

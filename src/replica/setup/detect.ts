@@ -1,5 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { required } from '../../base/util/required.ts';
 import type { Context } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -10,12 +12,15 @@ import { byAgreement, isVirtual } from '../cluster/standby-cluster.ts';
 import { TERMS_PER_LEADERSHIP } from '../core/terms.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
 import { isListed } from '../records/known-clusters.ts';
+import { namesOf } from '../recovery/members.ts';
 import { settle } from '../recovery/survey.ts';
 import { waitingFor } from './refusals.ts';
 
 /** How far the destination is on its way to being a standby, according to its member lists. */
 export type Stage =
-  | { readonly kind: 'ordinary' | 'standby'; readonly view: ClusterView }
+  | { readonly kind: 'standby'; readonly view: ClusterView }
+  /** `doubt` is set if other members may still be a standby, so that it must not be adopted. */
+  | { readonly kind: 'ordinary'; readonly view: ClusterView; readonly doubt?: SyncerError }
   /** This instance has begun to adopt it, and may have lost its record. */
   | {
       readonly kind: 'reserved';
@@ -25,36 +30,54 @@ export type Stage =
 
 /** Throws STANDBY_UNREACHABLE, or ADOPTION_WAITING while another process is adopting it. */
 export async function detectStage({ config }: Context, http: PeerHttp): Promise<Stage> {
-  const { standbyPeers, dataDir } = config;
+  const { standbyPeers } = config;
   const { values, errors } = await settle(standbyPeers.map(url => fetchMembers(http, url)));
   const views = byAgreement(values);
-  const view =
-    views.find(({ members }) => members.some(isVirtual)) ?? views.find(reservationIn) ?? views[0];
+  const [view] = views;
   if (view === undefined) {
     const text = `no standby member is reachable: ${errors.map(errorText).join('; ')}`;
     throw new SyncerError('STANDBY_UNREACHABLE', text);
   }
-  const { clusterId, members } = view;
-  const isMixed = views.some(other => other.clusterId !== clusterId);
-  // `discoverStandby` reports what is wrong with it.
-  if (isMixed || members.some(isVirtual)) return { kind: 'standby', view };
+  // `discoverStandby` reports members of different clusters.
+  const isMixed = views.some(({ clusterId }) => clusterId !== view.clusterId);
+  const seeded = views.find(({ members }) => members.some(isVirtual));
+  const reserved = views.find(reservationIn);
+  if (!isMixed && reserved && !seeded) return await stageOfReserved(config, reserved, views.length);
+  if (isMixed || view === seeded || reservationIn(view) || isHandMade(config, view))
+    return { kind: 'standby', view: seeded ?? view };
 
+  const unlisted = standbyPeers.filter(url => !isListed(view.members, url));
+  if (seeded === undefined && 2 * unlisted.length <= standbyPeers.length)
+    return { kind: 'ordinary', view };
+  const text = `${namesOf(view.members)}: some members run without the virtual members, while others may still have the standby's data. Start them with the standby's --initial-cluster. If the whole cluster is new, correct --standby-peers or delete ${config.dataDir.members}`;
+  return { kind: 'ordinary', view, doubt: new SyncerError('STANDBY_INDEPENDENT', text) };
+}
+
+/** True if its --initial-cluster has virtual members, which look like servers that have not started. */
+function isHandMade(config: Config, { members }: ClusterView): boolean {
+  const unstarted = members.filter(
+    member => !(hasPublished(member) || isOwn(member, config.standbyPeers)),
+  );
+  if (unstarted.some(member => isOwn(member, standbyAdvertiseUrls(config)))) return true;
+  return 2 * unstarted.length > members.length && !members.some(hasPublished);
+}
+
+async function stageOfReserved(
+  config: Config,
+  view: ClusterView,
+  responses: number,
+): Promise<Stage> {
+  const { clusterId, members } = view;
+  const reservation = required(reservationIn(view), 'the reservation');
   const ownUrls = standbyAdvertiseUrls(config);
-  const reservation = reservationIn(view);
-  if (reservation === undefined) {
-    const unstarted = members.filter(
-      member => !(hasPublished(member) || standbyPeers.some(url => isListed([member], url))),
-    );
-    const isHandMade = 2 * unstarted.length > members.length && !members.some(hasPublished);
-    const isStandby = isHandMade || unstarted.some(member => isOwn(member, ownUrls));
-    return { kind: isStandby ? 'standby' : 'ordinary', view };
-  }
   if (!isOwn(reservation, ownUrls))
     throw waitingFor(
       `the etcd-syncer at ${reservation.peerUrls.join()} to seed the destination. If it is lost, run \`etcd-syncer leave --release-standby\``,
     );
-  if ((await dataDir.standbySaved.read()) !== undefined) return { kind: 'standby', view };
+  if ((await config.dataDir.standbySaved.read()) !== undefined) return { kind: 'standby', view };
   const real = members.filter(member => !(member.isLearner || belongsTo(reservation, member)));
+  if (responses < Math.min(real.length, config.standbyPeers.length))
+    throw waitingFor('the other members of the destination, which may have been seeded');
   const cluster = { clusterId, real, virtual: adoptionMembers(reservation.id, real, ownUrls) };
   const [termLimit, startedMs] = [TERMS_PER_LEADERSHIP, Date.now()];
   return { kind: 'reserved', view, record: { kind: 'automatic', cluster, termLimit, startedMs } };

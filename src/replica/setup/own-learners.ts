@@ -5,6 +5,7 @@ import { openSourceClient } from '../../config/source-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { refuseOtherSource } from '../../sources/raft/learner-member.ts';
 import { listMembers, removeMember } from '../../sources/raft/source-members.ts';
+import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 
@@ -23,15 +24,22 @@ export async function ownLearners(
   );
 }
 
-/** Returns the IDs that it has removed. Throws SOURCE_CLUSTER_MISMATCH for another source. */
+export interface LearnerRemoval {
+  readonly removed: readonly bigint[];
+  /** The other learners without client URLs, which may be those of lost instances. */
+  readonly kept: readonly bigint[];
+}
+
+/** Throws SOURCE_CLUSTER_MISMATCH for another source. */
 export async function removeOwnLearners(
   context: Context,
   clusterId: bigint,
-): Promise<readonly bigint[]> {
+): Promise<LearnerRemoval> {
   using client = await openSourceClient(context);
   const listed = await tryEachEndpoint(client.endpoints, () => listMembers(client));
   refuseOtherSource({ clusterId }, listed.clusterId);
   const ids = (await ownLearners(context, listed.members)).map(({ id }) => id);
   for (const id of ids) await tryEachEndpoint(client.endpoints, () => removeMember(client, id));
-  return ids;
+  const unpublished = listed.members.filter(member => member.isLearner && !hasPublished(member));
+  return { removed: ids, kept: unpublished.map(({ id }) => id).filter(id => !ids.includes(id)) };
 }

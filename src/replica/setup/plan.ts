@@ -41,6 +41,7 @@ import { namesOf } from '../recovery/members.ts';
 import { virtualPortProblem } from '../switchover/connections.ts';
 import { countWatchers, findOrigin, logInAtDestination, readContents } from './destination.ts';
 import { inspectStandby } from './former-standby.ts';
+import { ownLearners } from './own-learners.ts';
 import { refuse, waitingFor } from './refusals.ts';
 
 /* Plans an adoption. It only reads, from both clusters. */
@@ -85,7 +86,7 @@ export async function planAdoption(context: Context, options: PlanOptions): Prom
   await client.requireRoot();
   await requireVersions(access, source, await versionsOf(peers.http, found.cluster.real));
   if (context.config.forwardWrites) requireDistinctIdSuffixes(found.cluster, source.members);
-  refuse(...urlBlockers(found.cluster));
+  refuse(...urlBlockers(found.cluster), await findLearnerBlocker(context, source, request));
   refuse(await virtualPortProblem(context, { cluster: found.cluster, peers, signal }, 'standby'));
   if (request === undefined && source.revision === EMPTY_REVISION)
     throw waitingFor(
@@ -204,6 +205,24 @@ async function requireVersions(
   const hasAuth = async (): Promise<boolean> => (await client?.authStatus())?.enabled === true;
   const problem = await findSeedingProblem(standby, hasAuth);
   if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
+}
+
+/** A fenced cluster is of no use unless the source then admits a learner. */
+async function findLearnerBlocker(
+  context: Context,
+  { members }: ClusterView,
+  request: AdoptRequest | undefined,
+): Promise<string | undefined> {
+  if (members.some(isVirtual))
+    return 'the source is a standby in replica mode itself: use --source=watch in mirror mode';
+  const hasOwn = (await ownLearners(context, members)).length > 0;
+  if (!(context.config.join || (hasOwn && request === undefined)))
+    return 'etcd-syncer needs a new learner at the source: add --join';
+  const other = members.find(({ isLearner }) => isLearner);
+  // Only the source knows its --max-learners, and an empty destination has nothing to lose.
+  if (other === undefined || hasOwn || request?.overwrite === undefined || request.force)
+    return undefined;
+  return `the source has another learner, ${other.id.toString(16)}, and may not admit a second: if it is another instance's, run this command there, and otherwise remove it with \`etcdctl member remove\` or add --force`;
 }
 
 function urlBlockers({ real, virtual }: StandbyCluster): readonly (string | false)[] {

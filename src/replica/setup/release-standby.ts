@@ -4,6 +4,7 @@ import type { Context } from '../../config/context.ts';
 import { standbyFilesOf } from '../../config/load.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { identifyRaftSource } from '../../sources/raft/source-access.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { recordLeft } from '../../storage/data-dir/left-learner.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { belongsTo, reservationIn } from '../cluster/adoption-members.ts';
@@ -13,11 +14,12 @@ import { openPeerClient } from '../peer/peer-client.ts';
 import { adoptionFile } from '../records/adoption-record.ts';
 import { withStoredDirection } from '../records/direction.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
+import { readRecordedClusters } from '../records/leader-record.ts';
 import { repeatAfterSetbacks } from '../recovery/attempts.ts';
 import { namesOf, sourceIn, withPlannedMembers } from '../recovery/members.ts';
 import { removeVirtualMembers } from '../recovery/remove-virtual.ts';
-import { findListener, type Survey, surveyCluster } from '../recovery/survey.ts';
-import { removeOwnLearners } from './own-learners.ts';
+import { findListener, hasLeader, type Survey, surveyCluster } from '../recovery/survey.ts';
+import { type LearnerRemoval, removeOwnLearners } from './own-learners.ts';
 import { lockStopped, refuseDuringOperation } from './refusals.ts';
 
 export interface ReleasedStandby {
@@ -25,8 +27,8 @@ export interface ReleasedStandby {
   readonly members: string;
   /** False if it had no virtual members. */
   readonly wasStandby: boolean;
-  /** Those that were removed from the source. */
-  readonly learners: readonly bigint[];
+  /** undefined if the source is down. */
+  readonly learners: LearnerRemoval | undefined;
 }
 
 /**
@@ -52,8 +54,9 @@ export async function releaseStandby(
   const readSurvey = async (): Promise<Survey> =>
     withAdoptionMembers(await surveyCluster(peers.http, config.standbyPeers, logger));
   const survey = await readSurvey();
-  const sourceId = await identifySource(context);
-  await requireReleasable(survey, sourceId, (await dataDir.clusterId()) ?? sourceId, signal);
+  const sourceId = await identifySource(context, survey);
+  await requireOwnStandby(dataDir, survey, sourceId);
+  await requireUnserved(survey, signal);
 
   // From here on, `run` does not replicate again.
   await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
@@ -61,7 +64,7 @@ export async function releaseStandby(
   if (identity !== undefined) await recordLeft(dataDir, identity.memberId);
   await adoptionFile(dataDir).remove();
   await dataDir.standbySaved.remove();
-  const learners = await removeOwnLearners(context, sourceId);
+  const learners = sourceId === undefined ? undefined : await removeOwnLearners(context, sourceId);
   const options = { termLimit: Number.POSITIVE_INFINITY, logger, signal };
   await repeatAfterSetbacks(
     async () => removeVirtualMembers(await readSurvey(), options),
@@ -93,29 +96,38 @@ function withAdoptionMembers(survey: Survey): Survey {
   };
 }
 
-async function identifySource(context: Context): Promise<bigint> {
+/** Returns undefined if the source is down, and the destination still has only its own data. */
+async function identifySource(context: Context, { listed }: Survey): Promise<bigint | undefined> {
   try {
     return (await identifyRaftSource(context)).clusterId;
   } catch (error) {
     const { code, message } = toSyncerError(error);
     if (code !== 'SOURCE_UNREACHABLE') throw error;
+    if (sourceIn(listed) === 0n) return undefined;
     throw refused(
       `${message}. If the source is lost, use \`etcd-syncer promote --accept-loss\` instead`,
     );
   }
 }
 
-/** @param storedId the data directory's source, which a restore may have replaced */
-async function requireReleasable(
+async function requireOwnStandby(
+  dataDir: DataDir,
   survey: Survey,
-  sourceId: bigint,
-  storedId: bigint,
-  signal: AbortSignal,
+  sourceId: bigint | undefined,
 ): Promise<void> {
+  // A restore may have given the source another ID.
+  const storedId = await dataDir.clusterId();
   const followed = sourceIn(survey.listed);
   const { clusterId } = survey.ports;
   if (clusterId === sourceId || clusterId === storedId)
     throw refused('the destination is the source: check --source-endpoints and --dest-endpoints');
+  const recorded =
+    (await adoptionFile(dataDir).read())?.cluster.clusterId ??
+    (await readRecordedClusters(dataDir.standby))?.standby;
+  if ((recorded ?? clusterId) !== clusterId)
+    throw refused(
+      `the destination, cluster ${formatId(clusterId)}, is not the standby of ${dataDir}`,
+    );
   const isNamed = followed !== 0n || reservationIn({ clusterId, members: survey.listed });
   if (survey.remaining.length > 0 && !isNamed)
     throw refused(`the members at ${namesOf(survey.remaining)} are not known to be virtual`);
@@ -123,6 +135,11 @@ async function requireReleasable(
     throw refused(
       `the destination is the standby of another source, cluster ${formatId(followed)}`,
     );
+}
+
+async function requireUnserved(survey: Survey, signal: AbortSignal): Promise<void> {
+  if (survey.remaining.length > survey.real.length && (await hasLeader(survey, signal)))
+    throw refused('an etcd-syncer is leading the standby: stop every instance first');
   if (hasPromotionMark(survey.listed))
     throw refused('the standby is being promoted: finish that with `etcd-syncer promote`');
   if (survey.unstarted !== undefined)

@@ -20,11 +20,11 @@ export type Reservation =
   /** The cluster is another process's, has been seeded since, or is gone. It must be left alone. */
   | 'lost';
 
-/** Proposes the reservation until the cluster has decided on it. */
+/** Waits until the cluster has decided. One that is absent and may not be proposed is lost. */
 export async function reserve(
   ports: PeerPorts,
   { real, virtual }: StandbyCluster,
-  signal: AbortSignal,
+  { mayPropose, signal }: { readonly mayPropose: boolean; readonly signal: AbortSignal },
 ): Promise<Reservation> {
   const planned = required(virtual.at(-1), 'the reservation');
   // A proposal stays in flight while the member has no leader.
@@ -36,6 +36,10 @@ export async function reserve(
     const decided = (['lost', 'removed', 'held'] as const).find(each => values.includes(each));
     if (decided !== undefined) return decided;
     signal.throwIfAborted();
+    if (!mayPropose) {
+      if (await isAbsent(ports, real, planned)) return 'lost';
+      continue;
+    }
     const data = encodeAddition(planned, requestId(planned.id));
     for (const member of real.filter(each => !proposingTo.has(each))) {
       proposingTo.add(member);
@@ -44,6 +48,16 @@ export async function reserve(
         .then(() => proposingTo.delete(member));
     }
   }
+}
+
+async function isAbsent(
+  ports: PeerPorts,
+  real: readonly Member[],
+  planned: Member,
+): Promise<boolean> {
+  const read = (at: Member) => ports.awaitApplied(at).then(() => readAt(ports, at, planned));
+  const { values } = await settle(real.map(read));
+  return values.length > 0 && values.every(value => value === undefined);
 }
 
 async function readAt(

@@ -40,7 +40,7 @@ export class Adoption implements Steps {
   readonly afterCrash: Steps['afterCrash'];
   readonly runner: StepRunner<AdoptionStep>;
   /** The folder for the destination's data. */
-  readonly folder: string;
+  readonly #folder: string;
   readonly #context: Context;
   readonly #peers: PeerClient;
   readonly #halt: AbortSignal;
@@ -56,11 +56,17 @@ export class Adoption implements Steps {
     this.#peers = peers;
     this.#halt = halt;
     this.#cluster = new RunningCluster('the destination', { ...record, http: peers.http, logger });
-    this.folder = config.dataDir.overwrittenFolder(new Date(record.startedMs));
+    this.#folder = config.dataDir.overwrittenFolder(new Date(record.startedMs));
     // The operator has confirmed what a command found then, not what `run` may find much later.
     this.afterCrash = record.kind === 'automatic' ? 'start-again' : 'roll-back';
     this.reversibleSteps = this.#stepsFor(record);
     this.runner = new StepRunner(this, record.step, () => undefined);
+  }
+
+  /** The snapshot that an overwrite keeps. */
+  get saved(): string | undefined {
+    const saves = this.reversibleSteps.some(({ name }) => name === 'saving');
+    return saves ? join(this.#folder, 'snapshot.db') : undefined;
   }
 
   get waitingFor(): string | undefined {
@@ -95,20 +101,27 @@ export class Adoption implements Steps {
     logger.info({ step, cluster_id: formatId(this.#record.cluster.clusterId) }, 'adoption');
   }
 
+  /** A standby may already be named after the new source, so that `run` would seed it. */
   async discard(): Promise<void> {
-    await rm(this.folder, { recursive: true, force: true });
+    if (this.#record.kind === 'reseed') return;
+    await rm(this.#folder, { recursive: true, force: true });
   }
 
   /** The reservation is decided first, because its proposal could otherwise take effect later. */
   async rollBack(): Promise<void> {
     if (this.#record.kind === 'reseed') return;
-    while ((await this.#reserve(this.#halt)) !== 'lost') {
+    const { config, logger } = this.#context;
+    for (;;) {
       const until = withTimeout(this.#halt, RECHECK_MS);
       try {
-        return await this.#cluster.release(until);
+        this.#cluster.waitingFor = () => 'the members of the destination';
+        if ((await this.#reserve(until)) !== 'lost') await this.#cluster.release(until);
+        return;
       } catch (error) {
         if (this.#halt.aborted || !until.aborted) throw error;
-        this.#context.logger.warn(`the rollback is waiting for ${this.waitingFor}`);
+        logger.warn(
+          `the rollback is waiting for ${this.waitingFor}. If that cluster is gone for good, stop etcd-syncer and delete ${config.dataDir.adoption}`,
+        );
       }
     }
   }
@@ -141,7 +154,8 @@ export class Adoption implements Steps {
   #reserve(signal: AbortSignal): Promise<Reservation> {
     const { cluster } = this.#record;
     const ports = new PeerPorts(this.#peers.http, cluster.clusterId, this.#context.logger);
-    return reserve(ports, cluster, signal);
+    // The guards have run only for a new plan.
+    return reserve(ports, cluster, { mayPropose: this.#record.step === undefined, signal });
   }
 
   async #requireReservation(signal: AbortSignal): Promise<void> {
@@ -165,20 +179,23 @@ export class Adoption implements Steps {
   readonly #requireEmpty: SaveData = async (from, ports, signal) => {
     await using snapshot = await this.#download(from, signal);
     const data = describeContents(await contentsOf(snapshot, from.client, ports, signal));
-    refuse(data && `a client wrote to it during the adoption (${data})`);
+    refuse(
+      data &&
+        `it is not empty (${data}): a client wrote to it during the adoption, or the data directory of an overwrite is lost`,
+    );
     await this.discard();
   };
 
   readonly #save: SaveData = async (from, ports, signal) => {
     refuse(findWatcherBlocker(await countWatchers(ports)));
     await using _ = await this.#download(from, signal);
-    await saveV2Keys(join(this.folder, V2_KEYS_FILE), ports, signal);
-    for (const dir of [this.folder, dirname(this.folder)]) await syncDirectory(dir);
+    await saveV2Keys(join(this.#folder, V2_KEYS_FILE), ports, signal);
+    for (const dir of [this.#folder, dirname(this.#folder)]) await syncDirectory(dir);
   };
 
   async #download(from: Parameters<SaveData>[0], signal: AbortSignal): Promise<SnapshotFile> {
     const named = { ...from, name: from.member.name };
-    const snapshot = await downloadSnapshot({ from: named, folder: this.folder, signal });
+    const snapshot = await downloadSnapshot({ from: named, folder: this.#folder, signal });
     this.#record = { ...this.#record, revision: snapshot.meta.revision };
     return snapshot;
   }
@@ -188,7 +205,10 @@ export class Adoption implements Steps {
     const { dataDir } = this.#context.config;
     const { kind, sourceId, revision } = this.#record;
     if (kind !== 'automatic') {
-      await removeOwnLearners(this.#context, sourceId);
+      // The session replaces a learner whose log is lost.
+      await removeOwnLearners(this.#context, sourceId).catch((error: unknown) =>
+        this.#context.logger.warn({ reason: errorText(error) }, 'could not remove the old learner'),
+      );
       await dataDir.clear();
     }
     await dataDir.standbySaved.write(required(revision, 'the checked revision'));

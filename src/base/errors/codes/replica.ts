@@ -35,7 +35,7 @@ export const REPLICA_ERRORS = {
     what: 'This instance has no virtual member in the standby yet, and so cannot take over.',
     why: "A new instance under --ha gets one from the active instance, once the standby is seeded and its members can reach the new instance's ports.",
     action:
-      'Wait for a few seconds. If the error persists, do what the message says: start the instance that was active, open the ports that `etcd-syncer preflight` lists, or stop a surplus instance.',
+      'Wait for a few seconds. If the error persists, do what the message says: start the instance that was active, open the ports that `etcd-syncer preflight` lists, or stop a surplus instance. If all other instances are lost, give this one the address of one of them, or fail over with `etcd-syncer promote --accept-loss --standby-only`. To start again at this address instead, run `etcd-syncer leave --release-standby` and `etcd-syncer adopt --overwrite`.',
     effect: 'retried',
     appliesTo: ['replica'],
   },
