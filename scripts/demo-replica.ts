@@ -1,76 +1,101 @@
-// Demonstrates replica mode, in which the standby has the source's revisions. Kills the source's
-// leader, etcd-syncer and each standby member in turn, then switches over and back with clients
-// writing to both clusters.
+// Demonstrates replica mode, in which the standby has the source's revisions. Adopts an ordinary
+// cluster, and kills the source's leader, etcd-syncer and each standby member in turn. Then switches
+// over and back, with clients writing to both clusters.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
+import { EtcdCluster } from '../test/kit/cluster.ts';
 import { Load } from '../test/kit/load.ts';
+import { freePortRange } from '../test/kit/ports.ts';
 import { Program } from '../test/kit/program.ts';
-import { ReplicaPair } from '../test/kit/replica-pair.ts';
+import { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 import { Writers } from '../test/kit/writers.ts';
 
 type Print = (text: string) => void;
 
-/** Prints each member's hash. Throws if one differs from the source's. */
-async function printHashes(pair: ReplicaPair, print: Print): Promise<void> {
-  await pair.untilEqual();
-  const members = pair.members.map(({ name, clientUrl }) => [name, clientUrl] as const);
-  for (const [name, url] of [['source', pair.source.endpoints[0] ?? ''] as const, ...members]) {
-    const { hash, revision } = await pair.hashOf(url);
-    print(`        ${name.padEnd(7)} endpoint hashkv ${hash} at revision ${revision}`);
-  }
+interface EndpointHash {
+  readonly HashKV: { readonly hash: number; readonly header: { readonly revision: number } };
+}
+
+/** The learner's port, and the default range of the virtual members after it. */
+const PEER_PORTS = 13;
+
+async function readHashes(cluster: EtcdCluster): Promise<string[]> {
+  const rows: EndpointHash[] = JSON.parse(
+    await cluster.etcdctl(['endpoint', 'hashkv', '-w', 'json']),
+  );
+  return rows.map(({ HashKV }) => `${HashKV.hash} at revision ${HashKV.header.revision}`);
+}
+
+/** Throws unless all members of both clusters arrive at the same hash. */
+async function printHashes(source: EtcdCluster, standby: EtcdCluster, print: Print): Promise<void> {
+  let hashes: string[] = [];
+  await until(async () => {
+    hashes = [...(await readHashes(source)), ...(await readHashes(standby))];
+    return new Set(hashes).size === 1;
+  }, 'equal hashes');
+  print(`        endpoint hashkv: all ${hashes.length} members have ${hashes[0]}`);
 }
 
 /** Returns the exit code: 0 only if all hashes were equal, and no acknowledged write was lost. */
 export async function demoReplica(programs: EtcdBinaries, print: Print): Promise<number> {
-  print(`etcd ${programs.version}: starting a source and a standby of three members each`);
-  const options = { sourceSize: 3, size: 3, syncerArgs: ['--forward-writes'] };
-  await using pair = await ReplicaPair.start({ programs, ...options });
-  await pair.source.etcdctl(['put', 'before', '1']);
-  pair.syncer.start();
-  await pair.syncer.caughtUp();
-  print(
-    'etcd-syncer run --mode=replica: leading the standby, whose members were seeded with a snapshot of the source',
-  );
-  print(`status page: http://${pair.syncer.httpAddress}/`);
-  await printHashes(pair, print);
+  print(`etcd ${programs.version}: starting two ordinary clusters of three members each`);
+  await using source = await EtcdCluster.start({ programs, size: 3 });
+  await using standby = await EtcdCluster.start({ programs, size: 3 });
+  await source.etcdctl(['put', 'before', '1']);
 
-  const load = new Load({ endpoints: pair.source.endpoints, seed: 42, pauseMs: 5 });
+  const endpoints = [
+    `--source-endpoints=${source.endpoints}`,
+    `--dest-endpoints=${standby.endpoints}`,
+  ];
+  const peerUrl = `http://127.0.0.1:${await freePortRange(PEER_PORTS)}`;
+  await using syncer = await Syncer.create(['--mode=replica', '--join', ...endpoints], { peerUrl });
+  print(`etcd-syncer run --mode=replica --join --data-dir=${syncer.dataDir}`);
+  for (const option of [...endpoints, `--listen-peer-urls=${peerUrl}`]) print(`        ${option}`);
+  syncer.start();
+  await syncer.until(({ adoption }) => adoption !== undefined);
+  print('adopting the second cluster as the standby');
+  await syncer.caughtUp();
+  print('seeded its members with a snapshot of the source');
+  print(`status page: http://${syncer.httpAddress}/`);
+  await printHashes(source, standby, print);
+
+  const load = new Load({ endpoints: source.endpoints, seed: 42, pauseMs: 5 });
   print('starting load on the source: leases, transactions, deletes by prefix');
   await sleep(2_000);
-  const leader = await pair.source.leader();
+  const leader = await source.leader();
   print(`sending SIGKILL to the source's leader, ${leader.name}`);
   await leader.stop('SIGKILL');
   await sleep(2_000);
   leader.start();
   print('sending SIGKILL to etcd-syncer');
-  await pair.syncer.kill();
+  await syncer.kill();
   await sleep(1_000);
-  pair.syncer.start();
-  for (const member of pair.members) {
+  syncer.start();
+  for (const member of standby.members) {
     print(`sending SIGKILL to standby member ${member.name}`);
     await member.stop('SIGKILL');
     await sleep(500);
     member.start();
     await sleep(1_000);
   }
-  await pair.syncer.until(({ phase }) => phase === 'replicating');
   await load.stop();
   print(`load stopped: ${load.done} requests`);
-  await printHashes(pair, print);
+  await syncer.caughtUp();
+  await printHashes(source, standby, print);
 
-  print('starting clients at both clusters: the standby forwards its writes to the source');
-  await using atSource = new Writers(pair.source.endpoints[0] ?? '', 2);
-  await using atStandby = new Writers(pair.members[0]?.clientUrl ?? '', 2);
+  print('starting clients at the source');
+  await using atSource = new Writers(source.endpoints[0] ?? '', 2);
+  await untilWritten([atSource]);
+  await switchOver(syncer, 'over', print);
+  print('starting clients at the new source too; the old one forwards its writes');
+  await using atStandby = new Writers(standby.endpoints[0] ?? '', 2);
   const clients = [atSource, atStandby];
-  for (const direction of ['over', 'back']) {
-    await untilWritten(clients);
-    print(`switching ${direction}: etcd-syncer switchover --yes`);
-    await switchOver(pair, print);
-  }
+  await untilWritten(clients);
+  await switchOver(syncer, 'back', print);
   await untilWritten(clients);
   await Promise.all(clients.map(writers => writers.stop()));
-  await printHashes(pair, print);
+  await printHashes(source, standby, print);
   const lost = (await Promise.all(clients.map(writers => writers.lost()))).flat();
   const written = clients.flatMap(({ acknowledged }) => acknowledged).length;
   const pause = Math.max(...clients.map(({ longestPauseMs }) => longestPauseMs)) / 1_000;
@@ -85,9 +110,10 @@ async function untilWritten(clients: readonly Writers[]): Promise<void> {
   }
 }
 
-async function switchOver({ syncer, operatorArgs }: ReplicaPair, print: Print): Promise<void> {
+async function switchOver(syncer: Syncer, direction: 'over' | 'back', print: Print): Promise<void> {
+  print(`switching ${direction}: etcd-syncer switchover --yes`);
   await syncer.until(({ verdict }) => verdict?.state === 'good');
-  await using command = new Program(['switchover', '--yes', ...operatorArgs]);
+  await using command = new Program(['switchover', '--yes', `--data-dir=${syncer.dataDir}`]);
   if ((await command.exited()) !== 0)
     throw new Error(`switchover: ${command.stdout}${command.stderr}`);
   print(`        ${/^Switchover complete.*/m.exec(command.stdout)?.[0]}`);
