@@ -184,7 +184,10 @@ for (const minor of RUNS_ALL_VERSIONS ? ['3.5', '3.6', '3.7'] : ['3.5']) {
       await a.replicatesTo(b);
       const first = await activeOf(...instances);
       const takeovers = (await first.status()).ha?.takeovers;
-      for (const i of [2, 3, 4, 5]) await Promise.all([a.grow(`a${i}`), b.grow(`b${i}`)]);
+      // The source has no leader until its second member runs, and the standby's changes need one.
+      await a.grow('a2');
+      await b.grow('b2');
+      for (const i of [3, 4, 5]) await Promise.all([a.grow(`a${i}`), b.grow(`b${i}`)]);
       await b.untilListed(11);
       expect((await first.status()).ha).toMatchObject({ role: 'writer', takeovers });
 
