@@ -136,7 +136,16 @@ export const CLUSTER_ROWS: readonly Row[] = [
     },
   ),
   remove('a restricted user', { ID: MISSING_MEMBER }, DENIED),
-  update('the same peer URL', ({ self }) => ({ ID: self.ID, peerURLs: self.peerURLs })),
+  update(
+    'the same peer URL',
+    {},
+    {
+      async exchange({ member, self: { ID, peerURLs } }) {
+        const { members } = await member.call<Members>('Cluster.MemberUpdate', { ID, peerURLs });
+        return { listsItself: members.some(each => each.ID === ID) };
+      },
+    },
+  ),
   update(
     'a missing member',
     ({ unusedPeerUrl }) => ({ ID: MISSING_MEMBER, peerURLs: [unusedPeerUrl] }),

@@ -122,8 +122,8 @@ export class MemberChanges {
       name !== '' &&
       leader.isFollowing(id) &&
       leader.members.some(each => each.id === id && each.match >= commit);
-    let delay = BUSY;
-    while (performance.now() < deadlineMs) {
+    if (performance.now() >= deadlineMs) throw refused(BUSY);
+    for (;;) {
       this.#requireReplicating();
       await members.confirm();
       const step = nextChangeStep(change, this.#cluster, isInSync);
@@ -134,12 +134,9 @@ export class MemberChanges {
       if (step.kind === 'add-virtual') await this.#addVirtual();
       else if (step.kind === 'erase-name')
         await this.#commit(encodeName({ ...step.member, name: '' }, this.#requestId()));
-      else {
-        delay = step.reason;
-        await pause(RETRY_MS, signal);
-      }
+      else if (performance.now() < deadlineMs) await pause(RETRY_MS, signal);
+      else throw refused(step.reason);
     }
-    throw refused(delay);
   }
 
   #requireUsable({ kind, memberId, peerUrls }: MemberChange): void {
