@@ -211,6 +211,7 @@ for (const minor of RUNS_ALL_VERSIONS ? ['3.5', '3.6', '3.7'] : ['3.5']) {
         'promote',
         '--accept-loss',
         '--standby-only',
+        `--standby-peers=${a.members[0]?.peerUrl}`,
         '--bump-revision=1000',
       );
       expect(await a.list()).toHaveLength(2);
