@@ -32,6 +32,7 @@ import { PromotableStandby } from '../promote/promotable-standby.ts';
 import type { DirectionStore } from '../records/direction-store.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { InstanceList } from '../records/instance-list.ts';
+import { urlsOf } from '../records/known-clusters.ts';
 import { ReplicaSession } from '../session/session.ts';
 import type { Enrolment } from '../setup/enrolment.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
@@ -85,6 +86,7 @@ export class Controller implements OperationHost {
       isPlanningFailback: () => this.#planning === 'failback',
       dispatch: (event, start) => this.dispatch(event, start),
       isReady: () => this.#running.size > 0 && this.direction?.isReady === true,
+      sessionPeers: () => urlsOf(this.direction?.opened?.session.cluster.real ?? [], 'peerUrls'),
       isPromoted: () => this.#isPromoted,
       fail,
     });

@@ -5,7 +5,7 @@ import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { State, SwitchoverState } from '../core/role.ts';
-import { ClusterObserver } from '../membership/cluster-observer.ts';
+import { ClusterObserver, type ObserverHost } from '../membership/cluster-observer.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { virtualFlagPrefix } from '../records/direction.ts';
 import { DirectionStore } from '../records/direction-store.ts';
@@ -31,7 +31,7 @@ const REVIEW_MS = 100;
 const OBSERVE_MS = 500;
 const FIRST_OBSERVE_MS = 3_000;
 
-interface WatcherHost extends Pick<OperationHost, 'dispatch'> {
+interface WatcherHost extends Pick<OperationHost, 'dispatch'>, Pick<ObserverHost, 'sessionPeers'> {
   readonly operations: Operations;
   readonly isReady: () => boolean;
   readonly isPromoted: () => boolean;
@@ -62,14 +62,13 @@ export class RecordWatcher {
     this.store = store;
     this.#context = context;
     this.#host = host;
-    this.#clusters = new ClusterObserver(
-      context,
-      () => store.record,
-      () => {
+    this.#clusters = new ClusterObserver(context, () => store.record, {
+      sessionPeers: host.sessionPeers,
+      onDetached: () => {
         if (context.config.managesStandby)
           void this.#enqueue(() => host.dispatch({ kind: 'standby-detached' }));
       },
-    );
+    });
     const syncHost: SyncHost = {
       clusters: this.#clusters,
       state: () => this.#instanceState,

@@ -15,7 +15,7 @@ import { hasPublished, withAttributes } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
-import { standbyPeersOf } from '../records/direction.ts';
+import { directedConfig, standbyPeersOf } from '../records/direction.ts';
 import {
   currentUrls,
   isListed,
@@ -37,6 +37,13 @@ const POLL_MS = 2_000;
 /** A member that has just started serves old lists until it has replayed its log. */
 const DETACHED_MS = 3_000;
 
+export interface ObserverHost {
+  /** The standby's peer URLs according to the session, which sees each change at once. */
+  readonly sessionPeers: () => readonly string[];
+  /** Called while the current standby runs without its virtual members. */
+  readonly onDetached: () => void;
+}
+
 /**
  * Keeps track of both clusters' members for as long as the process runs, whatever the direction,
  * and stores them for the next start. records/direction.ts turns them into addresses.
@@ -50,20 +57,13 @@ export class ClusterObserver {
   readonly #hints: Record<Side, readonly string[]> = { source: [], standby: [] };
   readonly #polls: { [S in Side]?: Promise<void> | undefined } = {};
   readonly #late: LateMembers;
-  readonly #onDetached: () => void;
+  readonly #host: ObserverHost;
   #observed: KnownClusters = {};
   #detachedSinceMs: number | undefined;
 
-  /**
-   * @param context its configuration is the one that the operator wrote
-   * @param onDetached called while the current standby runs without its virtual members
-   */
-  constructor(
-    context: Context,
-    record: () => SwitchoverRecord,
-    onDetached = (): void => undefined,
-  ) {
-    this.#onDetached = onDetached;
+  /** @param context its configuration is the one that the operator wrote */
+  constructor(context: Context, record: () => SwitchoverRecord, host: ObserverHost) {
+    this.#host = host;
     this.#context = context;
     this.#record = record;
     this.#late = new LateMembers(context.logger);
@@ -104,7 +104,7 @@ export class ClusterObserver {
 
   /** Resolves once the configured standby has been seen. Throws the reason why it cannot be. */
   async locateStandby(): Promise<void> {
-    if (this.#standbyPeers.length === 0) await this.#locate();
+    if (this.#standbyPeers.length === 0) await this.#locate('standby');
     else if (this.known.standby === undefined) await this.#poll('standby');
   }
 
@@ -122,16 +122,28 @@ export class ClusterObserver {
     return [...standbyAdvertiseUrls(config), ...switchoverAdvertiseUrls(config)];
   }
 
-  async #locate(): Promise<void> {
-    const { http } = required(this.#clients.standby, "the standby's client");
-    const urls = await orAborted(locateStandby(this.#context), this.#stop.signal);
+  /** Finds the current standby through the endpoints that the options give for its side. */
+  async #locate(side: Side): Promise<void> {
+    const { http } = required(this.#clients[side], "the cluster's client");
+    const given = this.#context.config;
+    const config =
+      side === 'standby'
+        ? given
+        : {
+            ...directedConfig(given, this.#record(), () => this.known),
+            destEndpoints: given.sourceEndpoints,
+            destUser: undefined,
+          };
+    const urls = await orAborted(locateStandby({ ...this.#context, config }), this.#stop.signal);
     const view = await Promise.any(urls.map(url => fetchMembers(http, url))).catch(
       ({ errors }: AggregateError) => {
         const text = `the standby's peer ports are unreachable: ${errors.map(errorText).join('; ')}`;
         throw new SyncerError('STANDBY_UNREACHABLE', text);
       },
     );
-    await this.#update('standby', [view], urls);
+    // The source's endpoints may be a name that follows the primary.
+    if (side === 'standby' || view.clusterId === this.known.source?.clusterId)
+      await this.#update(side, [view], urls);
   }
 
   #poll(side: Side): Promise<void> {
@@ -149,7 +161,7 @@ export class ClusterObserver {
   }
 
   async #observe(side: Side): Promise<void> {
-    if (side === 'standby' && this.#standbyPeers.length === 0) return await this.#locate();
+    if (side === 'standby' && this.#standbyPeers.length === 0) return await this.#locate('standby');
     const { config } = this.#context;
     const { count } = this.#record();
     const isSource = roleAfter(count, side) === 'source';
@@ -157,34 +169,28 @@ export class ClusterObserver {
     const identity = isSource
       ? await config.dataDir.afterSwitchovers(count).identity.read()
       : undefined;
-    const { members = [], clusterId: knownId } = this.known[side] ?? {};
+    const { members = [], joiningUrls = [], clusterId: knownId } = this.known[side] ?? {};
     const expectedId = identity?.clusterId ?? knownId;
     const isExpected = ({ clusterId }: ClusterView): boolean => clusterId === expectedId;
     const urls = await this.#urlsToAsk(side, expectedId === undefined);
     const views = await this.#ask(side, urls);
     if (!isSource && count === this.#record().count) this.#checkDetached(views, urls);
-    // A member that has lost its disk may run alone, with the list that the standby has grown from.
-    const isSplinter = !isSource && 2 * views.length < Math.min(members.length, urls.length);
-    if (
-      isSplinter &&
-      views.some(
-        view =>
-          isExpected(view) &&
-          !view.members.some(isVirtual) &&
-          2 * view.members.length < members.length,
-      )
-    )
+    const expected = views.filter(isExpected);
+    if (!isSource && expected.length > 0 && expected.every(view => isSplinter(view, members)))
       return;
-    if (views.some(isExpected)) return await this.#update(side, views.filter(isExpected), urls);
-    const mayHaveMoved = side === 'standby' && !isSource && config.standbyPeers.length === 0;
-    if (views.length === 0 && mayHaveMoved) return await this.#locate();
+    if (expected.length > 0) return await this.#update(side, expected, urls);
     // One address that has passed to another cluster does not replace a cluster that is just down.
     const isReplaced = 2 * views.length > Math.min(members.length, urls.length);
     if (isReplaced && identity === undefined) return await this.#update(side, views, urls);
-    const others = [...(identity?.sourcePeers ?? []), ...this.#hints[side]].filter(
+
+    const learnt = isSource ? (identity?.sourcePeers ?? []) : this.#host.sessionPeers();
+    const others = [...new Set([...learnt, ...joiningUrls, ...this.#hints[side]])].filter(
       url => !urls.includes(url),
     );
-    await this.#update(side, (await this.#ask(side, others)).filter(isExpected), others);
+    const moved = (await this.#ask(side, others)).filter(isExpected);
+    if (moved.length > 0) return await this.#update(side, moved, others);
+    if (!isSource && views.length === 0 && config.standbyPeers.length === 0)
+      await this.#locate(side);
   }
 
   #checkDetached(views: readonly ClusterView[], asked: readonly string[]): void {
@@ -195,7 +201,7 @@ export class ClusterObserver {
       !listed.some(member => isVirtual(member) || isOwn(member, this.#ownUrls));
     const nowMs = performance.now();
     this.#detachedSinceMs = isDetached ? (this.#detachedSinceMs ?? nowMs) : undefined;
-    if (nowMs - (this.#detachedSinceMs ?? nowMs) >= DETACHED_MS) this.#onDetached();
+    if (nowMs - (this.#detachedSinceMs ?? nowMs) >= DETACHED_MS) this.#host.onDetached();
   }
 
   async #urlsToAsk(side: Side, isUnknown: boolean): Promise<readonly string[]> {
@@ -242,10 +248,14 @@ export class ClusterObserver {
     const used = this.#ownUrls.filter(url => views.some(view => isListed(view.members, url)));
     const virtualUrls = used.length > 0 ? used : before?.virtualUrls;
     const isLocated = side === 'standby' && config.standbyPeers.length === 0;
+    const joining = views
+      .flatMap(view => (view.members.some(isVirtual) ? view.members : []))
+      .filter(member => member.name === '' || (member.isLearner && hasPublished(member)));
     const known = {
       clusterId,
       members,
       retiredUrls,
+      ...(joining.length > 0 && { joiningUrls: urlsOf(joining, 'peerUrls') }),
       ...(isLocated && { foundAt: config.destEndpoints }),
       ...(config.derivesVirtualUrls && virtualUrls && { virtualUrls }),
     };
@@ -259,6 +269,11 @@ export class ClusterObserver {
         logger.warn({ reason: errorText(error) }, "could not save the members' addresses"),
       );
   }
+}
+
+/** A standby member that has lost its disk may run alone, with the list that the cluster grew from. */
+function isSplinter({ members }: ClusterView, known: readonly Member[]): boolean {
+  return !members.some(isVirtual) && 2 * members.length < known.length;
 }
 
 export function configuredUrls(config: Context['config'], side: Side): readonly string[] {

@@ -21,6 +21,8 @@ export interface KnownCluster {
   readonly members: readonly Member[];
   /** The configured URLs that once were a member's, and no longer are. */
   readonly retiredUrls: readonly string[];
+  /** The peer URLs of members that are being added, and may replace all others before the next poll. */
+  readonly joiningUrls?: readonly string[] | undefined;
   /** The --dest-endpoints through which it was found, if there is no --standby-peers. */
   readonly foundAt?: readonly string[] | undefined;
   /** Those of this instance's derived URLs that it last had virtual members at. */
@@ -38,6 +40,7 @@ const CLUSTER = z
     clusterId: HEX_ID,
     members: z.array(MEMBER),
     retiredUrls: URLS,
+    joiningUrls: URLS.optional(),
     foundAt: URLS.optional(),
     virtualUrls: URLS.optional(),
   })

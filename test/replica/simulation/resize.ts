@@ -66,10 +66,10 @@ export class Resizer {
     world.note(asLearner ? 'learner promoted' : 'member added', member);
   }
 
-  async shrink(): Promise<void> {
+  async shrink(chosen?: ModelMember): Promise<void> {
     const world = this.#world;
     const { members } = this.#cluster;
-    const member = world.dice.pick(members.filter(({ leading }) => !leading));
+    const member = chosen ?? world.dice.pick(members.filter(({ leading }) => !leading));
     await this.remove(member.id);
     // etcd itself loses its quorum if the last member forgets the other one's removal.
     const knows = (each: ModelMember): boolean =>

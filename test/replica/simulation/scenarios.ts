@@ -77,6 +77,22 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'only-member-replaced': async (world: World): Promise<void> => {
+    const operator = new Operator(world);
+    const [, standby] = world.clusters;
+    world.populate({ sourceSize: 1, standbySize: 1, instances: 1, mayGrow: true });
+    await operator.converge();
+    const { active } = operator;
+    const resizer = new Resizer(world, standby);
+    for (let round = 0; round < 3; round += 1) {
+      await resizer.grow(false);
+      await resizer.shrink(standby.members[0]);
+      await world.sleep(3_000);
+      active.restartOn(active.disk);
+      await operator.converge();
+    }
+  },
+
   'crash-during-adoption': async (world: World): Promise<void> => {
     const operator = new Operator(world);
     world.populate({ sourceSize: 1, standbySize: 3, instances: 2, adopts: true });

@@ -35,6 +35,8 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'growth-and-shrinking': 'both clusters go from 1 to 5 members and back, and switch over',
   'failover-with-unstarted-member':
     'a failover removes an unstarted member, even if the other one forgets the last removals',
+  'only-member-replaced':
+    'the standby is found after its only member was replaced between two polls',
   'crash-during-adoption': 'one of two instances adopts a cluster, despite a crash at each step',
   'write-during-adoption': 'a write rolls an adoption back, even if the data directory is lost',
   'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
