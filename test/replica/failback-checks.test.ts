@@ -44,6 +44,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
         transferLeadership: async () => removal.abort(),
       },
     },
+    members: { cluster: { real: [] } },
     ended: signal,
   };
   const removal = new AbortController();

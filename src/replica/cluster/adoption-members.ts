@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { Member } from '../../base/model/changes.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
-import type { StandbyCluster } from './standby-cluster.ts';
+import { isSeeded, type StandbyCluster } from './standby-cluster.ts';
 
 /*
  * The virtual members with which a new standby is adopted. Their IDs follow from the cluster's, so
@@ -29,6 +29,12 @@ export function reservationIn({ clusterId, members }: ClusterView): Member | und
       id < reservationId(clusterId, ATTEMPTS) &&
       (id - first) % IDS_PER_ATTEMPT === 0n,
   );
+}
+
+/** True for a cluster that looks like a hand-made standby, but has been adopted and may have data. */
+export function isReserved(cluster: StandbyCluster): boolean {
+  const { clusterId, virtual: members } = cluster;
+  return !isSeeded(cluster) && reservationIn({ clusterId, members }) !== undefined;
 }
 
 export function belongsTo(reservation: Member, { id }: Member): boolean {

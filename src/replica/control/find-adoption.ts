@@ -8,11 +8,10 @@ import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
-import { reservationIn } from '../cluster/adoption-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { fetchInstance } from '../cluster/instance-info.ts';
 import { isOwn } from '../cluster/own-members.ts';
-import { isSeeded, isVirtual, type StandbyCluster } from '../cluster/standby-cluster.ts';
+import { isVirtual } from '../cluster/standby-cluster.ts';
 import { MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
 import { CONFIRM_MS, FAST_POLL_MS } from '../membership/standby-members.ts';
 import { ClientPorts } from '../peer/client-ports.ts';
@@ -65,12 +64,6 @@ export async function findAdoption(
 export function resumed(record: AdoptionRecord, { standbyPeers }: Config): AdoptionRecord {
   const isWanted = record.cluster.real.some(member => isOwn(member, standbyPeers));
   return isWanted || record.step === 'preparing' ? record : { ...record, step: 'rolling-back' };
-}
-
-/** True for a cluster that looks like a hand-made standby, but has been adopted and may have data. */
-export function isReserved(cluster: StandbyCluster): boolean {
-  const { clusterId, virtual: members } = cluster;
-  return !isSeeded(cluster) && reservationIn({ clusterId, members }) !== undefined;
 }
 
 async function findOnce(

@@ -10,6 +10,7 @@ import { removeLearner, removeStoredLearner } from '../../sources/raft/remove-le
 import { ownMember } from '../../sources/raft/source-members.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
+import { isReserved } from '../cluster/adoption-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import {
   hasPromotionMark,
@@ -64,7 +65,7 @@ export async function findStandby(
   const discover = async (): Promise<StandbyCluster> => {
     try {
       const cluster = await afterReplay(read, hasEndedReplication, signal);
-      refuseGrownPrimary(cluster, hasEndedReplication);
+      refuseGrownPrimary(cluster, hasEndedReplication, knownId);
       // Under --ha, the feed may yet bring the record of another instance's promotion.
       const isForeign = !(config.ha || hasEndedReplication) && hasPromotionMark(cluster.virtual);
       if (isForeign || standbyOnlyMarkIn(cluster.virtual)) throw promotedElsewhere();
@@ -100,10 +101,15 @@ export async function findStandby(
 }
 
 /** A member that was added after a promotion looks like a virtual one until it has started. */
-function refuseGrownPrimary(cluster: StandbyCluster, hasEndedReplication: boolean): void {
-  const { real, virtual } = cluster;
-  if (isSeeded(cluster) || virtual.length > real.length) return;
-  if (hasEndedReplication && real.some(hasPublished))
+function refuseGrownPrimary(
+  cluster: StandbyCluster,
+  hasEndedReplication: boolean,
+  knownId: bigint | undefined,
+): void {
+  const { clusterId, real, virtual } = cluster;
+  if (isSeeded(cluster) || isReserved(cluster) || virtual.length > real.length) return;
+  const wasMissed = clusterId === knownId && virtual.length === 1 && virtual[0].name === '';
+  if ((hasEndedReplication || wasMissed) && real.some(hasPublished))
     throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted and has a new member');
   requireMajority(cluster);
 }

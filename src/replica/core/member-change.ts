@@ -148,7 +148,12 @@ function findDelay(
   // A second member counts only once it has started.
   const voters = kind === 'add' && real.length === 1 ? 1 : others.length + Number(addsVoter);
   const inSync = others.filter(isInSync).length + Number(kind === 'promote');
-  if (inSync >= quorumOf(voters)) return undefined;
+  if (inSync >= quorumOf(voters)) {
+    const canCommit = real.filter(isInSync).length >= quorumOf(real.length);
+    return canCommit
+      ? undefined
+      : wait('the current members have no quorum: start the others first');
+  }
   return wait(
     `only ${inSync} of ${voters} voting members would be in sync, which is no quorum: start or remove the others first`,
   );

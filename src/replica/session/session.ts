@@ -527,13 +527,14 @@ export class ReplicaSession {
   }
 
   #createVersionChecker(): VersionChecker {
-    const { virtual } = this.cluster;
+    const isConnected = (id: bigint): boolean => this.standby.links.get(id)?.isConnected === true;
     return new VersionChecker({
       source: () => this.link.versions,
       standby: this.standby.versions,
-      members: () => serversOf(this.cluster),
+      // The URL of a member that has never connected may be mistyped, and lead to another etcd.
+      members: () => serversOf(this.cluster).filter(each => each.name || isConnected(each.id)),
       raiseClusterVersion: version =>
-        this.node.add(clusterVersionRequest(version, requestId(virtual[0].id))),
+        this.node.add(clusterVersionRequest(version, requestId(this.cluster.virtual[0].id))),
       report: error => this.#context.errors.report(error),
       onFailed: this.#fail,
     });

@@ -78,6 +78,11 @@ export async function findLearner(options: FindLearnerOptions): Promise<LearnerM
   const isListed = await verifySameCluster(options, views);
   if (isListed || options.memberId !== undefined) throw notListed();
   if (!options.join || source === undefined) throw learnerMissing(options);
+  if (!options.isReplacement && views.every(isReplicaStandby)) {
+    const text =
+      'the source is a standby in replica mode, which cannot feed a second etcd-syncer through raft: use --source=watch';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
   // Without --source-peers the members have already answered at their advertised URLs.
   if (sourcePeers.length > 0)
     await requireReachableMember(http, views[0]?.members ?? [], sourcePeers);
@@ -157,6 +162,12 @@ export async function findCluster(
   if (view === undefined)
     throw new SyncerError('SOURCE_UNREACHABLE', 'no source member answers at its peer URL');
   return view;
+}
+
+/** Its virtual members are the majority, and are named after its own source. */
+function isReplicaStandby({ members }: ClusterView): boolean {
+  const voters = members.filter(({ isLearner }) => !isLearner);
+  return 2 * voters.filter(({ name }) => name.startsWith('etcd-syncer-of-')).length > voters.length;
 }
 
 /** All views belong to the same cluster. */

@@ -3,8 +3,8 @@ import { Simulation } from './launch.ts';
 import { COPIES, FAULTS, OPERATIONS } from './plan.ts';
 import type { ScenarioName } from './scenarios.ts';
 
-/** The 19 plans from here have every operation and fault. More run if one does not occur. */
-const FIRST_SEED = 39_033;
+/** The 18 plans from here have every operation and fault. More run if one does not occur. */
+const FIRST_SEED = 229_816;
 const MAX_SEEDS = 60;
 
 const TITLES: Readonly<Record<ScenarioName, string>> = {
