@@ -107,6 +107,15 @@ test(
     await third.until(({ ha }) => ha?.standby?.warm === true, 120_000);
     await (isEnrolledActive ? enrolled : adopter).kill();
     await pair.expectReplication(b);
+
+    const ownPort = Number(new URL(third.peerUrl).port);
+    const virtual = (await a.etcdctl(['member', 'list'])).matchAll(
+      /(\w+), \w+, etcd-syncer-of\S+ \S+:(\d+)/g,
+    );
+    for (const [, id = '', port] of virtual)
+      if (Number(port) < ownPort || Number(port) > ownPort + 12)
+        await until(async () => !!(await a.etcdctl(['member', 'remove', id])), 'the retirement');
+    await pair.operate(third, 'switchover');
   },
   LIFE_MS,
 );

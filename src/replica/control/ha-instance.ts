@@ -270,7 +270,11 @@ export class HaInstance implements Instance {
     this.#round = round;
     const what = "read the standby's etcd version";
     await retry(async () => await takeover?.connection.link.start(), { logger, signal, what });
-    const find = (): Promise<void> => this.#findOthers(takeover?.cluster ?? cluster, signal);
+    const find = (): Promise<void> =>
+      this.#findOthers(
+        takeover?.cluster ?? this.#parts.opened()?.session.cluster ?? cluster,
+        signal,
+      );
     if (role === 'passive') await find();
     round.finding = repeat(find, FIND_MS, signal).catch((error: unknown) => end.abort(error));
     return round;

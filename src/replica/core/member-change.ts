@@ -97,6 +97,11 @@ export function nextChangeStep(
   return { kind: virtual.length > servers ? 'apply' : 'add-virtual' };
 }
 
+/** For the removal of a virtual member, after which the others must still be the majority. */
+export function nextRetirementStep({ real, nonVoters = [], virtual }: Membership): ChangeStep {
+  return { kind: virtual.length - 1 > real.length + nonVoters.length ? 'apply' : 'add-virtual' };
+}
+
 /**
  * Also refuses what etcd would. A member may replay a change on a snapshot that has a later member
  * list, and would then accept it although all others have not.

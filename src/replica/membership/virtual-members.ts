@@ -26,12 +26,26 @@ export function offeredUrls(config: Config, { virtual }: StandbyCluster): readon
 
 /** Each instance keeps its first one, as which it leads. One that does not respond keeps all. */
 export async function findSurplus(
-  { config, logger }: Context,
+  context: Context,
   http: PeerHttp,
   cluster: StandbyCluster,
   signal: AbortSignal,
 ): Promise<readonly Member[]> {
-  const { clusterId, virtual } = cluster;
+  const { virtual } = cluster;
+  const owners = await findOwners(context, http, cluster, signal);
+  const removable = virtual.filter(
+    (_, i) => owners[i] !== undefined && owners.indexOf(owners[i]) < i,
+  );
+  return surplusVirtualMembers(cluster, removable.toReversed(), isAddedVirtual);
+}
+
+/** Names the instance of each virtual member; undefined where none responds. */
+export async function findOwners(
+  { config, logger }: Context,
+  http: PeerHttp,
+  { clusterId, virtual }: StandbyCluster,
+  signal: AbortSignal,
+): Promise<readonly (string | undefined)[]> {
   const findOwner = async (member: Member): Promise<string | undefined> => {
     if (!config.ha || isOwn(member, standbyAdvertiseUrls(config))) return THIS_INSTANCE;
     try {
@@ -41,9 +55,5 @@ export async function findSurplus(
       return undefined;
     }
   };
-  const owners = await Promise.all(virtual.map(findOwner));
-  const removable = virtual.filter(
-    (_, i) => owners[i] !== undefined && owners.indexOf(owners[i]) < i,
-  );
-  return surplusVirtualMembers(cluster, removable.toReversed(), isAddedVirtual);
+  return await Promise.all(virtual.map(findOwner));
 }

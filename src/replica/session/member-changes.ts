@@ -24,9 +24,10 @@ import {
   encodeLearnerPromotion,
   type MemberChange,
   nextChangeStep,
+  nextRetirementStep,
 } from '../core/member-change.ts';
 import type { StandbyMembers } from '../membership/standby-members.ts';
-import { findSurplus, offeredUrls } from '../membership/virtual-members.ts';
+import { findOwners, findSurplus, offeredUrls } from '../membership/virtual-members.ts';
 import type { PromoteResponse } from '../peer/routes.ts';
 import type { StandbyNode } from './standby-node.ts';
 
@@ -123,10 +124,13 @@ export class MemberChanges {
       leader.isFollowing(id) &&
       leader.members.some(each => each.id === id && each.match >= commit);
     if (performance.now() >= deadlineMs) throw refused(BUSY);
+    const isRetirement = await this.#retiresInstance(change);
     for (;;) {
       this.#requireReplicating();
       await members.confirm();
-      const step = nextChangeStep(change, this.#cluster, isInSync);
+      const step = isRetirement
+        ? nextRetirementStep(this.#cluster)
+        : nextChangeStep(change, this.#cluster, isInSync);
       if (step.kind === 'refuse') throw refused(step.reason);
       if (step.kind === 'conflict') return this.#answerConflict(change, data);
       this.#requireUsable(change);
@@ -137,6 +141,14 @@ export class MemberChanges {
       else if (performance.now() < deadlineMs) await pause(RETRY_MS, signal);
       else throw refused(step.reason);
     }
+  }
+
+  /** True for the removal of a stopped instance's virtual member. If it returns, it enrols again. */
+  async #retiresInstance({ kind, memberId }: MemberChange): Promise<boolean> {
+    const { http, signal } = this.#parts;
+    const position = this.#cluster.virtual.findIndex(({ id }) => id === memberId);
+    if (kind !== 'remove' || position < 1 || !this.#context.config.managesStandby) return false;
+    return (await findOwners(this.#context, http, this.#cluster, signal))[position] === undefined;
   }
 
   #requireUsable({ kind, memberId, peerUrls }: MemberChange): void {

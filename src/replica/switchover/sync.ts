@@ -145,7 +145,9 @@ export class SwitchoverSync {
     const responses = await this.#exchangeWithAll();
     const problemOf = ({ peer: { url, failure }, message }: Response): string[] => {
       if (message === undefined)
-        return [`the instance at ${url} does not respond, so start it: ${failure}`];
+        return [
+          `the instance at ${url} does not respond, so start it: ${failure}. If it is gone for good, see "Retire an instance" in docs/high-availability.md`,
+        ];
       return message.isRunning
         ? [`the instance at ${url} is running a switchover or failback`]
         : [];

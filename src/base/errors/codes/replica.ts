@@ -193,7 +193,7 @@ export const REPLICA_ERRORS = {
     what: 'etcd-syncer refused a membership change at the standby.',
     why: 'The message gives the reason. Besides its etcd servers, the standby has virtual members, which are ports of etcd-syncer. They must remain the majority, so that etcd-syncer stays the leader, and most of the etcd servers must be running after the change. etcdctl reports every refusal as "can only promote a learner member".',
     action:
-      'Follow the message, and repeat the command. Change one member at a time, and start a new member before you add the next. etcd-syncer adds and removes virtual members itself, so never change those: in `etcdctl member list`, their names begin with etcd-syncer-of. Replication is not affected.',
+      'Follow the message, and repeat the command. Change one member at a time, and start a new member before you add the next. etcd-syncer adds and removes virtual members itself, so leave those alone, except to retire a stopped instance: in `etcdctl member list`, their names begin with etcd-syncer-of. Replication is not affected.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
