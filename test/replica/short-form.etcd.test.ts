@@ -4,6 +4,7 @@ import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import type { Syncer } from '../kit/syncer.ts';
+import { until } from '../kit/until.ts';
 import { OrdinaryPair, recreate } from './ordinary-pair.ts';
 
 const programs = await binariesFor('3.6');
