@@ -133,6 +133,8 @@ test('an emptied standby is adopted again, and swapped endpoints keep the ports'
   await pair.operate(instance, 'switchover');
   await instance.kill();
   rmSync(instance.dataDir, { recursive: true });
+  const { output } = await pair.run(instance, 'leave', '--release-standby');
+  expect(output).toContain('swap --source-endpoints');
   instance.start(pair.swapped);
   await pair.expectReplication(pair.b);
 });

@@ -292,6 +292,6 @@ function served(evidence: string): SyncerError {
 
 function notStandby(): SyncerError {
   const text =
-    'this is not a standby, because its own members have led it last. If a switchover has left it without a leader, see `etcd-syncer release`; if a failback has, start etcd-syncer to finish that';
+    'this is not a standby, because its own members have led it last. If a switchover has left it without a leader, see `etcd-syncer release`; if a failback has, start etcd-syncer to finish that; if an adoption has, `etcd-syncer leave --release-standby` gives it back';
   return new SyncerError('STANDBY_MEMBERS', text);
 }

@@ -8,6 +8,7 @@ import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { recordLeft } from '../../storage/data-dir/left-learner.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { belongsTo, reservationIn } from '../cluster/adoption-members.ts';
+import { hasPublished } from '../cluster/attributes.ts';
 import { hasPromotionMark } from '../cluster/promotion-mark.ts';
 import { withStandbyPeers } from '../membership/locate-standby.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
@@ -121,6 +122,13 @@ async function requireOwnStandby(
   const { clusterId } = survey.ports;
   if (clusterId === sourceId || clusterId === storedId)
     throw refused('the destination is the source: check --source-endpoints and --dest-endpoints');
+  if (
+    survey.remaining.length === 0 &&
+    survey.listed.some(each => each.isLearner && !hasPublished(each))
+  )
+    throw refused(
+      "the destination has etcd-syncer's learner, and so is a source: if the direction was reversed, swap --source-endpoints and --dest-endpoints",
+    );
   const recorded =
     (await adoptionFile(dataDir).read())?.cluster.clusterId ??
     (await readRecordedClusters(dataDir.standby))?.standby;
