@@ -15,6 +15,7 @@ import {
   decodeMemberChange,
   nextChangeStep,
   surplusVirtualMembers,
+  withChange,
 } from '../../src/replica/core/member-change.ts';
 import { offeredUrls } from '../../src/replica/membership/virtual-members.ts';
 import { votersIn } from '../../src/replica/recovery/members.ts';
@@ -104,6 +105,18 @@ test.each([
 ] as const)('at the standby %s, the step to %s member %i is %s', (letters, kind, at, step) => {
   const change = { kind, memberId: idAt(at), peerUrls: [] };
   expect(nextChangeStep(change, standbyOf(letters), isInSync).kind).toBe(step);
+});
+
+test.each([
+  ['Rvvv', 'add', 'RvvvU'],
+  ['Rvvv', 'add-learner', 'Rvvvl'],
+  ['Rvvvl', 'promote', 'RvvvU'],
+  ['RvvvU', 'remove', 'Rvvv'],
+] as const)('a snapshot of %s with an unconfirmed %s lists %s', (before, kind, after) => {
+  const change = { kind, memberId: idAt(4), peerUrls: ['http://host:2484'] };
+  const expected = new Set(membersOf(standbyOf(after)));
+  for (const known of [before, after])
+    expect(new Set(withChange(membersOf(standbyOf(known)), change))).toEqual(expected);
 });
 
 test('a peer URL that is in use adds no virtual member', () => {

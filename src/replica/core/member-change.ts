@@ -180,6 +180,21 @@ export function surplusVirtualMembers(
   return removable.filter(member => surplus > 1 || wasAdded(member)).slice(0, surplus);
 }
 
+/** Returns the list after a change that `nextChangeStep` has allowed. It may include it already. */
+export function withChange(
+  members: readonly Member[],
+  { kind, memberId: id, peerUrls }: MemberChange,
+): readonly Member[] {
+  if (kind === 'remove') return members.filter(member => member.id !== id);
+  if (kind === 'promote' || kind === 'update') {
+    const changed = kind === 'promote' ? { isLearner: false } : { peerUrls };
+    return members.map(member => (member.id === id ? { ...member, ...changed } : member));
+  }
+  if (members.some(member => member.id === id)) return members;
+  const isLearner = kind === 'add-learner';
+  return [...members, { id, name: '', peerUrls, clientUrls: [], isLearner }];
+}
+
 export function encodeLearnerPromotion(nodeId: bigint, requestId: bigint): Uint8Array {
   const context = new TextEncoder().encode(`{"id":${nodeId},"isPromote":true}`);
   return encodeConfChange({ id: requestId, type: ConfChangeType.AddNode, nodeId, context });

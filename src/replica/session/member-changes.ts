@@ -25,6 +25,7 @@ import {
   type MemberChange,
   nextChangeStep,
   nextRetirementStep,
+  withChange,
 } from '../core/member-change.ts';
 import type { StandbyMembers } from '../membership/standby-members.ts';
 import { findOwners, findSurplus, offeredUrls } from '../membership/virtual-members.ts';
@@ -56,6 +57,8 @@ export class MemberChanges {
   readonly #parts: MemberChangesParts;
   readonly #queue = new SerialQueue();
   #queued = 0;
+  /** Every earlier change is part of the session's membership. */
+  #last: { readonly change: MemberChange; readonly data: Uint8Array } | undefined;
 
   constructor(context: RunContext, parts: MemberChangesParts) {
     this.#context = context;
@@ -75,6 +78,17 @@ export class MemberChanges {
     if (mayDiffer && node.servesReads) await members.confirm();
   }
 
+  /**
+   * Returns the list to store in a snapshot. If most members need one, they cannot confirm the last
+   * change, and the snapshot must not undo it.
+   */
+  async listForSnapshot(): Promise<readonly Member[]> {
+    const { node, members } = this.#parts;
+    const listed = await members.forSnapshot();
+    const last = members.isOutdated ? this.#last : undefined;
+    return last && node.leader.indexOf(last.data) ? withChange(listed, last.change) : listed;
+  }
+
   /** Handles a ConfChange that a member has proposed. Never rejects. */
   async propose(data: Uint8Array): Promise<void> {
     const { node, signal } = this.#parts;
@@ -89,10 +103,10 @@ export class MemberChanges {
   /** Never rejects. Tools repeat the request until the learner is ready, so a refusal is no error. */
   async promote(memberId: bigint): Promise<PromoteResponse> {
     const data = encodeLearnerPromotion(memberId, this.#requestId());
-    const reason = await this.#enqueue({ kind: 'promote', memberId, peerUrls: [] }, data);
+    const change = { kind: 'promote', memberId, peerUrls: [] } as const;
+    const reason = await this.#enqueue(change, data);
     const listed = membersOf(this.#cluster);
-    if (reason === undefined)
-      return listed.map(each => (each.id === memberId ? { ...each, isLearner: false } : each));
+    if (reason === undefined) return withChange(listed, change);
     this.#context.logger.info({ member_id: formatId(memberId), reason }, 'member was not promoted');
     const member = listed.find(({ id }) => id === memberId);
     if (member?.isLearner || this.#parts.members.isOutdated) return 'not ready';
@@ -160,13 +174,14 @@ export class MemberChanges {
       throw refused("the new ID ends like a source member's: repeat the command to get another");
   }
 
-  async #apply({ kind, memberId }: MemberChange, data: Uint8Array): Promise<void> {
+  async #apply(change: MemberChange, data: Uint8Array): Promise<void> {
+    const { kind, memberId } = change;
     const { logger } = this.#context;
     const { members, signal } = this.#parts;
     const isListed = membersOf(this.#cluster).some(({ id }) => id === memberId);
     logger.info({ change: kind, member_id: formatId(memberId) }, "changing the standby's members");
     if (kind === 'add' || kind === 'add-learner') this.#publishNames();
-    await this.#commit(data, EntryType.ConfChange);
+    await this.#commit(data, change);
     try {
       await members.confirm();
       if (kind === 'remove' && isListed) await this.#removeSurplus();
@@ -187,7 +202,8 @@ export class MemberChanges {
       );
     const member = newAddedVirtual(this.#parts.sourceId, url);
     logger.info({ member_id: formatId(member.id), url }, 'adding a virtual member to the standby');
-    await this.#commit(encodeAddition(member, this.#requestId()), EntryType.ConfChange);
+    const change = { kind: 'add', memberId: member.id, peerUrls: [url] } as const;
+    await this.#commit(encodeAddition(member, this.#requestId()), change);
   }
 
   /**
@@ -205,7 +221,8 @@ export class MemberChanges {
     const { members, http, signal } = this.#parts;
     for (const { id } of await findSurplus(this.#context, http, this.#cluster, signal)) {
       this.#context.logger.info({ member_id: formatId(id) }, 'removing a spare virtual member');
-      await this.#commit(encodeRemoval(id, this.#requestId()), EntryType.ConfChange);
+      const change = { kind: 'remove', memberId: id, peerUrls: [] } as const;
+      await this.#commit(encodeRemoval(id, this.#requestId()), change);
       await members.confirm();
     }
   }
@@ -222,8 +239,11 @@ export class MemberChanges {
     ]);
   }
 
-  async #commit(data: Uint8Array, type: number = EntryType.Normal): Promise<void> {
+  /** @param change what `data` does, if it is a ConfChange */
+  async #commit(data: Uint8Array, change?: MemberChange): Promise<void> {
     this.#requireReplicating();
+    if (change) this.#last = { change, data };
+    const type = change ? EntryType.ConfChange : EntryType.Normal;
     if (!(await this.#parts.node.commit(data, type)))
       throw refused("etcd-syncer has lost the standby's leadership: check the member list");
   }

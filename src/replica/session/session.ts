@@ -157,7 +157,7 @@ export class ReplicaSession {
       sizes: source.sizes,
       snapshots,
       sender: this.sender,
-      members: () => this.members.forSnapshot(),
+      members: () => this.changes.listForSnapshot(),
       clusterVersion,
       logger,
       signal,
