@@ -25,6 +25,7 @@ export async function bundle(folder, main = join(root, 'src/cli/main.ts')) {
     absWorkingDir: root,
     entryPoints: {
       main,
+      'base-process': 'src/history/record/base-process.ts',
       'hash-passwords-process': 'src/sources/raft/hash-passwords-process.ts',
     },
     outdir: join(folder, 'cli'),

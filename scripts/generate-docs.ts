@@ -33,6 +33,7 @@ const SUBJECTS: Readonly<Record<ErrorSubject, string>> = {
   destination: 'The destination',
   connection: 'Server certificates',
   local: 'This host and other instances',
+  history: 'History, undo and restore',
   promotion: 'Promotion',
 };
 

@@ -15,6 +15,7 @@ const FOLDERS = [
   'etcd',
   'storage',
   'apply',
+  'history',
   'raft',
   'transport',
   'config',

@@ -204,6 +204,19 @@ export const METRICS = {
     ),
   }),
   ...appliesTo(APPLIES.learner, {
+    etcd_syncer_history_timestamp_seconds: gauge(
+      'With --history-retention: the earliest (`start`) and latest (`end`) time that can be restored.',
+      'edge',
+    ),
+    etcd_syncer_history_windows: gauge(
+      'With --history-retention: the number of periods that can be restored. There are gaps between them.',
+    ),
+    etcd_syncer_history_bytes: gauge(
+      'With --history-retention: disk space that the history uses in addition to the log.',
+    ),
+    etcd_syncer_history_problem: gauge(
+      'With --history-retention: 1 if the history is failing, or was shortened for lack of space.',
+    ),
     etcd_syncer_peer_received_messages_total: counter('Raft messages received from members.'),
     etcd_syncer_peer_sent_messages_total: counter('Raft messages sent to members.'),
     etcd_syncer_peer_dropped_messages_total: counter(

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { SyncerError } from '../base/errors/errors.ts';
 import { createLogger, type Logger } from '../base/logger.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
@@ -25,6 +26,20 @@ export function printResult(
   text: () => string,
 ): void {
   process.stdout.write(json === true ? `${JSON.stringify(object, null, 2)}\n` : text());
+}
+
+/** Prints any number of lines, no faster than they are read. */
+export async function printLines(lines: Iterable<string>): Promise<void> {
+  let text = '';
+  const flush = async (): Promise<void> => {
+    if (!process.stdout.write(text)) await once(process.stdout, 'drain');
+    text = '';
+  };
+  for (const line of lines) {
+    text += `${line}\n`;
+    if (text.length >= process.stdout.writableHighWaterMark) await flush();
+  }
+  await flush();
 }
 
 /**

@@ -29,6 +29,8 @@ type IsUsed = (option: Option) => boolean;
 
 function addTable(commander: Commander, isUsed: IsUsed): void {
   for (const [name, option, heading] of optionsByHeading()) {
+    // A command's own flag of the same name, such as the --prefix of `undo`, takes precedence.
+    if (commander.options.some(({ long }) => long === `--${option.flag}`)) continue;
     for (const flag of namesOf(option)) {
       const flagOption = toCommanderOption(name, option, flag);
       commander.addOption(flagOption.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));

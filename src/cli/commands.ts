@@ -25,6 +25,9 @@ export const COMMANDS: Readonly<Record<string, () => Promise<(parent: Command) =
   switchover: async () => (await import('./switchover.ts')).switchoverCommand,
   failback: async () => (await import('./failback.ts')).failbackCommand,
   release: async () => (await import('./release.ts')).releaseCommand,
+  history: async () => (await import('./history.ts')).historyCommand,
+  undo: async () => (await import('./undo.ts')).undoCommand,
+  restore: async () => (await import('./restore.ts')).restoreCommand,
   completion: async () => (await import('./completion.ts')).completionCommand,
   version: async () => (await import('./version.ts')).versionCommand,
 };

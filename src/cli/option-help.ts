@@ -2,8 +2,8 @@ import { type Command as Commander, type Option as CommanderOption, Help } from 
 import { SyncerError } from '../base/errors/errors.ts';
 import { type Configuration, configurationOf, flagsOf } from '../base/model/configuration.ts';
 import { loadSettings } from '../config/load.ts';
-import { type Command, namesOf, type Option } from '../config/option.ts';
-import { environmentName, OPTIONS } from '../config/options.ts';
+import type { Command, Option } from '../config/option.ts';
+import { environmentName, OPTIONS, type OptionName } from '../config/options.ts';
 
 /** Commander's heading for options that are not in a group. */
 const DEFAULT_HEADING = 'Options:';
@@ -12,11 +12,10 @@ const FOOTER = `
 Options outside the "Options:" list can also be set in the --config file, or by an environment variable such as
 ${environmentName('data-dir')} for --data-dir.`;
 
-const BY_FLAG: ReadonlyMap<string | undefined, Option> = new Map(
-  Object.values(OPTIONS).flatMap(option =>
-    namesOf(option).map(flag => [`--${flag}`, option] as const),
-  ),
-);
+/** Returns undefined for a command's own option. */
+function tableOptionOf(option: CommanderOption): Option | undefined {
+  return OPTIONS[option.attributeName() as OptionName];
+}
 
 /** The configuration (combination of --source and --mode) that the help describes. */
 interface Choice {
@@ -41,8 +40,8 @@ export function configureOptionHelp(commander: Commander, command: Command): voi
     cached ??= choiceOf(commander);
     return cached;
   };
-  const isInapplicable = ({ long }: CommanderOption): boolean =>
-    !showsAll && BY_FLAG.get(long)?.appliesTo.includes(choice().configuration) === false;
+  const isInapplicable = (option: CommanderOption): boolean =>
+    !showsAll && tableOptionOf(option)?.appliesTo.includes(choice().configuration) === false;
   const standard = new Help();
   commander.configureHelp({
     visibleOptions: shown =>
@@ -50,7 +49,7 @@ export function configureOptionHelp(commander: Commander, command: Command): voi
         .visibleOptions(shown)
         .filter(option => !(isInapplicable(option) && choice().isExplicit)),
     optionDescription: option => {
-      const appliesTo = BY_FLAG.get(option.long)?.appliesTo;
+      const appliesTo = tableOptionOf(option)?.appliesTo;
       const description = standard.optionDescription(option);
       if (appliesTo === undefined) return description;
       if (isInapplicable(option)) return appliesTo.map(flagsOf).join(', ');

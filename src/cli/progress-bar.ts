@@ -21,6 +21,12 @@ export class ProgressBar implements Disposable {
     if (screen.isTTY === true) this.#timer = setInterval(() => this.#draw(), DRAW_MS);
   }
 
+  /** Makes room for other output. The bar comes back below it. */
+  erase(): void {
+    if (this.#isDrawn) drawLine(this.#screen, '');
+    this.#isDrawn = false;
+  }
+
   [Symbol.dispose](): void {
     clearInterval(this.#timer);
     if (this.#isDrawn) this.#screen.write('\n');

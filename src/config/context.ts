@@ -1,6 +1,7 @@
 import type { ErrorLog } from '../base/errors/error-log.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Metrics } from '../base/metrics.ts';
+import type { HistoryRecorder } from '../history/record/recorder.ts';
 import type { Config } from './options.ts';
 
 /** The process-wide dependencies of every command. Pass it on whole, and do not spread it into other objects. */
@@ -15,6 +16,8 @@ export interface Context {
 export interface RunContext extends Context {
   readonly errors: ErrorLog;
   readonly metrics: Metrics;
+  /** With --history-retention. */
+  readonly history?: HistoryRecorder | undefined;
 }
 
 /** The context of a command, in this process's environment. */

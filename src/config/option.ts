@@ -62,6 +62,8 @@ const COMMANDS = [
   'log-dump',
   'auth',
   'snapshot-export',
+  'history',
+  'undo',
 ] as const;
 export type Command = (typeof COMMANDS)[number];
 
@@ -69,6 +71,7 @@ export type Command = (typeof COMMANDS)[number];
 export const COMMANDS_USING = {
   all: COMMANDS,
   source: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
+  sourceClient: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote', 'undo'],
   learner: ['run', 'bootstrap', 'leave', 'promote'],
   standby: ['run', 'check', 'probe', 'leave', 'promote', 'release'],
   peerTls: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote', 'release'],

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { errorText } from '../base/errors/errors.ts';
 import { type Finding, unknown, warning } from '../base/errors/finding.ts';
 import { isWorldReadable } from '../base/secret-file.ts';
@@ -13,7 +14,18 @@ export function configWarnings(
   loaded: LoadedConfig,
   environment: NodeJS.ProcessEnv,
 ): readonly Finding[] {
-  return [...optionWarnings(loaded, environment), ...checkSecretFiles(loaded.settings)];
+  return [
+    ...optionWarnings(loaded, environment),
+    ...checkSecretFiles(loaded.settings),
+    ...checkLeftHistory(loaded.config),
+  ];
+}
+
+/** The folder is not deleted, because the option may have been left out by mistake. */
+function checkLeftHistory({ historyRetention, dataDir }: Config): Finding[] {
+  if (historyRetention > 0 || !existsSync(dataDir.timelines)) return [];
+  const text = `--history-retention is off, so ${dataDir.timelines} no longer grows or expires; delete it if it is not needed`;
+  return [{ check: 'history', state: 'warning', text }];
 }
 
 /** The warnings that need no access to the file system. */

@@ -3,6 +3,7 @@ import { toSyncerError } from '../base/errors/errors.ts';
 import { Metrics } from '../base/metrics.ts';
 import { configurationOf } from '../base/model/configuration.ts';
 import type { Context } from '../config/context.ts';
+import { HistoryRecorder } from '../history/record/recorder.ts';
 import { httpOptionsOf } from './admin-client.ts';
 import { Forwarder } from './forward/forwarder.ts';
 import { healthRoutes } from './http/health-routes.ts';
@@ -41,7 +42,17 @@ export class Server<M extends Mode = Mode> {
     const errors = new ErrorLog(logger, metrics);
     const promotions = new PromotionQueue(request => this.mode.startPromotion(request));
     const { signal } = this.#abort;
-    this.#context = { config, environment, logger, errors, metrics, promotions, signal };
+    const history =
+      config.historyRetention > 0
+        ? new HistoryRecorder({
+            root: config.dataDir.timelines,
+            retentionMs: config.historyRetention * 1_000,
+            maxBytes: config.logMaxSize,
+            logger,
+            errors,
+          })
+        : undefined;
+    this.#context = { config, environment, logger, errors, metrics, history, promotions, signal };
     this.mode = createMode(this.#context);
     this.#forwarder = new Forwarder(this.#context, this.mode);
 
@@ -78,7 +89,7 @@ export class Server<M extends Mode = Mode> {
 
   /** Runs until `stop`, or rejects with the SyncerError that ended replication. */
   async run(): Promise<void> {
-    const { config, errors, metrics, signal } = this.#context;
+    const { config, errors, metrics, history, signal } = this.#context;
     try {
       await this.#http.listen();
       this.#recorder.start();
@@ -86,6 +97,7 @@ export class Server<M extends Mode = Mode> {
       const lock = await config.dataDir.lock();
       try {
         await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
+        await using _history = history?.start();
         // A promotion ends a passive instance, through which `promote` may be following it.
         await this.mode.run().finally(() => this.#forwarder.idle(signal));
       } finally {
@@ -121,7 +133,12 @@ export class Server<M extends Mode = Mode> {
       modeStatus,
       this.#recorder.throughput,
     );
-    const status = { ...withConfiguration(common, config), ...(promotion && { promotion }) };
+    const history = this.#context.history?.status;
+    const status = {
+      ...withConfiguration(common, config),
+      ...(history && { history }),
+      ...(promotion && { promotion }),
+    };
     return { verdict: this.#verdicts.verdictOf(status, Date.now()), ...status };
   }
 }

@@ -66,7 +66,7 @@ export async function runEndToEnd(options: EndToEndOptions): Promise<EndToEndRes
   return await compare(pair, load.answers.total());
 }
 
-async function startPair(source: EtcdBinaries, destination: EtcdBinaries): Promise<Pair> {
+export async function startPair(source: EtcdBinaries, destination: EtcdBinaries): Promise<Pair> {
   const pair = await Pair.start({
     source,
     destination,
@@ -82,7 +82,7 @@ async function startPair(source: EtcdBinaries, destination: EtcdBinaries): Promi
 }
 
 /** While an alarm is active, etcd either skips permission checks or rejects everything. */
-async function clearAlarms(load: OracleLoad, memberIds: readonly string[]): Promise<void> {
+export async function clearAlarms(load: OracleLoad, memberIds: readonly string[]): Promise<void> {
   for (const memberID of [...memberIds, '77']) {
     for (const alarm of ['Nospace', 'Corrupt']) {
       const request: Fields = { action: 'Deactivate', memberID, alarm };

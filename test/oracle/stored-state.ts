@@ -1,9 +1,9 @@
 import { applyEntry } from '../../src/apply/apply-entry.ts';
+import { applyInTurns } from '../../src/apply/apply-in-turns.ts';
 import { sameChanges } from '../../src/apply/readings.ts';
 import type { SourceProfile } from '../../src/apply/types.ts';
 import { describeEntry } from '../../src/etcd/wire/describe.ts';
 import type { Entry } from '../../src/etcd/wire/types.ts';
-import { applyInTurns } from '../../src/sources/raft/entries/raft-entries.ts';
 import { State } from '../../src/storage/state/state.ts';
 import { MemoryState } from '../apply/memory-state.ts';
 import type { Dice } from './dice.ts';

@@ -2,6 +2,7 @@ import type { Configuration } from '../model/configuration.ts';
 import { CONNECTION_ERRORS } from './codes/connection.ts';
 import type { ErrorDescription, ErrorSection, ErrorSubject } from './codes/description.ts';
 import { DESTINATION_ERRORS } from './codes/destination.ts';
+import { HISTORY_ERRORS } from './codes/history.ts';
 import { LEARNER_ERRORS } from './codes/learner.ts';
 import { LOCAL_ERRORS } from './codes/local.ts';
 import { PROMOTION_ERRORS } from './codes/promotion.ts';
@@ -24,6 +25,7 @@ export const ERROR_CODES = {
   ...about('destination', REPLICA_ERRORS),
   ...about('connection', CONNECTION_ERRORS),
   ...about('local', LOCAL_ERRORS),
+  ...about('history', HISTORY_ERRORS),
   ...about('promotion', PROMOTION_ERRORS),
 };
 

@@ -1,7 +1,9 @@
 import { APPLIES } from '../../base/model/configuration.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { COMMANDS_USING, file, type OptionTable, type ValuesOf } from '../option.ts';
-import { flag, logLevel, logSize, path, word } from '../values.ts';
+import { duration, flag, logLevel, logSize, path, word } from '../values.ts';
+
+const NEEDS_RAFT_LOG = "the history consists of the source's raft log, which needs --source=raft";
 
 /** Options for the process itself: its data directory, configuration file and logging. */
 export const PROGRAM_OPTIONS = {
@@ -20,6 +22,15 @@ export const PROGRAM_OPTIONS = {
     help: 'maximum size of the local log of entries; when it is reached, new entries wait at the source',
     commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.etcdSource,
+  },
+  historyRetention: {
+    schema: duration,
+    default: '0',
+    placeholder: '<duration>',
+    help: "keep the source's writes for this long, such as 24h, for `history`, `undo` and `restore`; uses up to --log-max-size in addition to the log; 0 keeps none",
+    commands: COMMANDS_USING.replication,
+    appliesTo: APPLIES.learner,
+    refusedIn: { watch: NEEDS_RAFT_LOG, zookeeper: NEEDS_RAFT_LOG },
   },
   afterPromote: {
     schema: flag,

@@ -25,7 +25,7 @@ export const SOURCE_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: 'client URLs of the source; with --source=raft they are used to discover its members and for --join; with --source=zookeeper, the quorum ports of all servers: host, host:2888 or host:2888:3888',
-    commands: COMMANDS_USING.source,
+    commands: COMMANDS_USING.sourceClient,
     appliesTo: APPLIES.always,
   },
   sourceClientEndpoints: {
@@ -38,17 +38,17 @@ export const SOURCE_OPTIONS = {
   },
   sourceCacert: {
     ...file("CA bundle that verifies the source's server certificates"),
-    commands: COMMANDS_USING.source,
+    commands: COMMANDS_USING.sourceClient,
     appliesTo: APPLIES.always,
   },
   sourceCert: {
     ...file('client certificate for the source'),
-    commands: COMMANDS_USING.source,
+    commands: COMMANDS_USING.sourceClient,
     appliesTo: APPLIES.always,
   },
   sourceKey: {
     ...secretFile('private key for --source-cert'),
-    commands: COMMANDS_USING.source,
+    commands: COMMANDS_USING.sourceClient,
     appliesTo: APPLIES.always,
   },
   sourceUser: {
@@ -56,12 +56,12 @@ export const SOURCE_OPTIONS = {
     placeholder: '<name>',
     secret: 'login',
     help: 'user at the source; set its password with --source-password-file, the environment, or `name:password` (visible in the process list)',
-    commands: COMMANDS_USING.source,
+    commands: COMMANDS_USING.sourceClient,
     appliesTo: APPLIES.always,
   },
   sourcePasswordFile: {
     ...secretFile('file with the password of --source-user (or set ETCD_SYNCER_SOURCE_PASSWORD)'),
-    commands: COMMANDS_USING.source,
+    commands: COMMANDS_USING.sourceClient,
     appliesTo: APPLIES.always,
     needs: { option: 'sourceUser' },
   },

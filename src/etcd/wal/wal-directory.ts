@@ -4,7 +4,7 @@ import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts'
 import type { Entry } from '../wire/types.ts';
 import { readWalFile, rereadRecord, walDamaged } from './wal-file.ts';
 
-/* Read-only access to an etcd member's WAL, for tools and tests. */
+/* Read-only access to an etcd member's WAL. */
 
 interface WalFile {
   readonly path: string;
@@ -30,6 +30,8 @@ export class WalDirectory {
   readonly clusterId: bigint;
   /** The commit index in the member's last persisted hard state. */
   readonly commit: number;
+  /** True if `etcdutl snapshot restore` wrote the first entries, so that data precedes them. */
+  readonly isRestored: boolean;
   readonly #files: readonly WalFile[];
   readonly #locations: readonly EntryLocation[];
 
@@ -37,6 +39,7 @@ export class WalDirectory {
     this.memberId = walIndex.memberId;
     this.clusterId = walIndex.clusterId;
     this.commit = walIndex.commit;
+    this.isRestored = walIndex.hasRestoreSnapshot && walIndex.locations[0]?.index === 1;
     this.#files = files;
     this.#locations = walIndex.locations;
   }
@@ -99,6 +102,8 @@ class WalIndex {
   memberId = 0n;
   clusterId = 0n;
   commit = 0;
+  /** A restore writes a snapshot in term 1, whereas the first leader is elected in term 2. */
+  hasRestoreSnapshot = false;
   readonly locations: EntryLocation[] = [];
   #snapshotIndex = 0;
   /** CRC of all records so far. */
@@ -111,8 +116,10 @@ class WalIndex {
         this.memberId = record.memberId;
         this.clusterId = record.clusterId;
       } else if (record.kind === 'state') this.commit = record.commit;
-      else if (record.kind === 'snapshot') this.#snapshotIndex = record.index;
-      else if (record.kind === 'entry') this.#addEntry(path, file, at, record.entry.index);
+      else if (record.kind === 'snapshot') {
+        this.#snapshotIndex = record.index;
+        this.hasRestoreSnapshot ||= record.term === 1;
+      } else if (record.kind === 'entry') this.#addEntry(path, file, at, record.entry.index);
     }
   }
 

@@ -1,5 +1,5 @@
 import type { ByteString } from '../../base/model/bytes.ts';
-import type { Permission } from '../../base/model/changes.ts';
+import type { KeyRecord, Permission } from '../../base/model/changes.ts';
 import { Writer } from './cursor.ts';
 
 /*
@@ -8,34 +8,27 @@ import { Writer } from './cursor.ts';
  * default value (proto3).
  */
 
-interface KeyValue {
-  readonly key: ByteString;
-  readonly createRevision: number;
-  readonly modRevision: number;
-  readonly version: number;
-  readonly value: Uint8Array;
-  /** 0n = none. */
-  readonly lease: bigint;
-}
-
 /** Room for a KeyValue's numeric fields, tags and lengths. */
 const FIELDS_BYTES = 64;
 
-export function encodeKeyValue(row: KeyValue): Uint8Array {
-  const { key, createRevision, modRevision, version, value, lease } = row;
-  const writer = new Writer(key.length + value.length + FIELDS_BYTES)
-    .byteStringField(1, key)
-    .uintField(2, createRevision)
-    .uintField(3, modRevision)
-    .uintField(4, version);
+/** Writes a row of the `key` bucket. Without a record it is a tombstone, which has only the key. */
+export function writeKeyValue(writer: Writer, key: ByteString, record?: KeyRecord): Writer {
+  writer.byteStringField(1, key);
+  if (record === undefined) return writer;
+  const { createRevision, modRevision, version, value, lease } = record;
+  writer.uintField(2, createRevision).uintField(3, modRevision).uintField(4, version);
   if (value.length > 0) writer.bytesField(5, value);
   if (lease !== 0n) writer.int64Field(6, lease);
-  return writer.take();
+  return writer;
 }
 
-/** A KeyValue with only its key, which marks the key as deleted. */
+export function encodeKeyValue(row: KeyRecord & { readonly key: ByteString }): Uint8Array {
+  const { key, value } = row;
+  return writeKeyValue(new Writer(key.length + value.length + FIELDS_BYTES), key, row).take();
+}
+
 export function encodeTombstone(key: ByteString): Uint8Array {
-  return new Writer(key.length + FIELDS_BYTES).byteStringField(1, key).take();
+  return writeKeyValue(new Writer(key.length + FIELDS_BYTES), key).take();
 }
 
 /** @param ttl in seconds. The lease is stored with its full TTL remaining */

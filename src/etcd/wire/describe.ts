@@ -38,7 +38,7 @@ function describePayload(payload: Payload): string {
   return describeRequest(payload.request) + user;
 }
 
-function describeRequest(request: Request): string {
+export function describeRequest(request: Request): string {
   switch (request.kind) {
     case 'put':
     case 'delete-range':

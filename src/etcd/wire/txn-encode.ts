@@ -9,8 +9,8 @@ import { int64Size, varintSize, type Writer } from './cursor.ts';
  *   TxnRequest  1 compare*, 2 success*, 3 failure*
  *   RequestOp   1 range, 2 put, 3 delete_range, 4 txn
  *   Compare     1 result (EQUAL 0, NOT_EQUAL 3),
- *               2 target (VERSION 0, CREATE 1, VALUE 3, LEASE 4),
- *               3 key, 4 version, 5 create_revision, 7 value, 8 lease
+ *               2 target (VERSION 0, CREATE 1, MOD 2, VALUE 3, LEASE 4),
+ *               3 key, 4 version, 5 create_revision, 6 mod_revision, 7 value, 8 lease
  */
 
 /** Encoded size of a length-delimited field with a one-byte tag. */
@@ -132,6 +132,11 @@ export function writeCreateCompare(writer: Writer, key: ByteString, revision: nu
   writeCompare(writer, key, CREATE, revision);
 }
 
+/** Writes the compare `mod_revision(key) == revision`, where 0 likewise means no key. */
+export function writeModCompare(writer: Writer, key: ByteString, revision: number): void {
+  writeCompare(writer, key, MOD, revision);
+}
+
 const EQUAL = 0;
 const NOT_EQUAL = 3;
 
@@ -148,6 +153,7 @@ export function writeLeaseCompare(
 
 const VERSION = { target: 0, field: 4 };
 const CREATE = { target: 1, field: 5 };
+const MOD = { target: 2, field: 6 };
 
 function writeCompare(
   writer: Writer,

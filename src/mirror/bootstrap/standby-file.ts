@@ -1,16 +1,11 @@
 import type { FileHandle } from 'node:fs/promises';
-import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
-import {
-  encodeKeyValue,
-  encodeLease,
-  encodeRole,
-  encodeTombstone,
-  encodeUser,
-} from '../../etcd/wire/backend-encode.ts';
+import { encodeKeyValue, encodeTombstone } from '../../etcd/wire/backend-encode.ts';
+import { finishDatabase, leaseRow } from '../../storage/snapshot/new-database.ts';
 import { readRow } from '../../storage/snapshot/rows.ts';
 import { BucketName, encodeRevision, isTombstone } from '../../storage/snapshot/schema.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
@@ -51,18 +46,7 @@ export async function writeStandby(handle: FileHandle, contents: StandbyContents
   await database.bucket(BucketName.Meta, [
     [elementOf(Buffer.from('scheduledCompactRev'), encodeRevision(revision))],
   ]);
-  await database.bucket(BucketName.Auth, [authRows(auth)]);
-  await database.bucket(BucketName.AuthUsers, [namedRows(auth?.users, encodeUser)]);
-  await database.bucket(BucketName.AuthRoles, [namedRows(auth?.roles, encodeRole)]);
-  for (const name of [
-    BucketName.Alarm,
-    BucketName.Cluster,
-    BucketName.Members,
-    BucketName.MembersRemoved,
-  ]) {
-    await database.bucket(name, []);
-  }
-  return await database.end();
+  return await finishDatabase(database, auth);
 }
 
 /** Yields the rows of the replicated keys, followed by the checkpoint. */
@@ -133,28 +117,7 @@ async function* leaseRows(
   for await (const batch of snapshot.leases()) {
     yield batch.map(([id, { ttl }]) => {
       ids.add(id);
-      const key = Buffer.alloc(8);
-      key.writeBigInt64BE(id);
-      return elementOf(key, encodeLease(id, ttlOf(ttl)));
+      return leaseRow(id, ttlOf(ttl));
     });
   }
-}
-
-function authRows(auth: AuthState | undefined): readonly Element[] {
-  if (auth === undefined) return [];
-  const revision = Buffer.alloc(8);
-  revision.writeBigUInt64BE(BigInt(auth.revision));
-  return [
-    elementOf(Buffer.from('authEnabled'), Buffer.from([auth.enabled ? 1 : 0])),
-    elementOf(Buffer.from('authRevision'), revision),
-  ];
-}
-
-function namedRows<T>(
-  records: ReadonlyMap<ByteString, T> = new Map(),
-  encode: (record: T) => Uint8Array,
-): readonly Element[] {
-  return [...records]
-    .sort(([a], [b]) => (a < b ? -1 : 1))
-    .map(([name, record]) => elementOf(fromByteString(name), encode(record)));
 }

@@ -188,8 +188,10 @@ export class FeedFollower {
     }
     await storeSharedFiles(this.#context.config.dataDir, files, mayDropPromotion);
     if (caughtUp !== undefined) this.#lastCaughtUp.record(caughtUp.agoMs, caughtUp.rate);
+    const hasAll = this.#position.index >= commit;
+    this.#context.history?.noteContact(hasAll ? caughtUp?.agoMs : undefined);
     this.#version = version;
     this.#commit = commit;
-    this.#isWarm = (this.#isWarm && !isReset) || this.#position.index >= commit;
+    this.#isWarm = (this.#isWarm && !isReset) || hasAll;
   }
 }

@@ -69,13 +69,14 @@ export class DirectionStore {
   }
 
   #contextFor(record: SwitchoverRecord): RunContext {
-    const { config, environment, logger, errors, metrics } = this.#context;
+    const { config, environment, logger, errors, metrics, history } = this.#context;
     return {
       config: directedConfig(config, record, this.#known),
       environment,
       logger,
       errors,
       metrics,
+      history,
     };
   }
 }

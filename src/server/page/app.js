@@ -135,6 +135,7 @@ function render(status) {
   renderPositions(status);
   renderSource(status);
   renderDestination(status);
+  renderRestorable(status);
   renderLists(status);
   setText('about', `version ${status.version}, up ${seconds(status.uptime_seconds)}`);
 }
@@ -232,6 +233,21 @@ function renderPositions(status) {
         return node('li', '', label, node('span', '', exact(index), behind));
       }),
   );
+}
+
+/** @param {Status} status */
+function renderRestorable({ history }) {
+  byId('restorable-panel').hidden = history === undefined;
+  if (history === undefined) return;
+  /** @type {[string, string][]} */
+  const rows = history.windows.map(({ from, to, from_revision }, i) => [
+    i === 0 ? 'can be restored' : 'and after a gap',
+    `${from} (revision ${exact(from_revision)}) to ${to}`,
+  ]);
+  if (rows.length === 0) rows.push(['can be restored', 'nothing yet']);
+  rows.push(['size', `${bytes(history.bytes)} of ${bytes(history.limit_bytes)}`]);
+  if (history.problem !== undefined) rows.push(['problem', history.problem]);
+  setRows('restorable', rows);
 }
 
 /** @param {Status} status */

@@ -35,6 +35,7 @@ function exportStatus(metrics: Metrics, current: Status): void {
   }
   metrics.set('etcd_syncer_bootstrap_writes', current.bootstrap?.writes ?? 0);
   exportHa(metrics, current.ha);
+  exportHistory(metrics, current.history);
   exportOldSource(metrics, current.old_source);
   metrics.set(
     'etcd_syncer_zookeeper_digest_differs',
@@ -109,6 +110,17 @@ function exportHa(metrics: Metrics, ha: HaStatus | undefined): void {
   metrics.set('etcd_syncer_standby_warm', ha && Number(ha.standby?.warm === true));
   metrics.set('etcd_syncer_standby_lag_entries', ha && (ha.standby?.lag_entries ?? 0));
   metrics.set('etcd_syncer_standbys', ha && (ha.standbys ?? 0));
+}
+
+function exportHistory(metrics: Metrics, history: Status['history']): void {
+  const windows = history?.windows ?? [];
+  for (const [edge, time] of Object.entries({ start: windows[0]?.from, end: windows.at(-1)?.to })) {
+    const seconds = time === undefined ? undefined : Date.parse(time) / 1_000;
+    metrics.set('etcd_syncer_history_timestamp_seconds', seconds, { edge });
+  }
+  metrics.set('etcd_syncer_history_windows', history?.windows.length);
+  metrics.set('etcd_syncer_history_bytes', history?.bytes);
+  metrics.set('etcd_syncer_history_problem', history && Number(history.problem !== undefined));
 }
 
 function exportOldSource(metrics: Metrics, status: OldSourceStatus | undefined): void {

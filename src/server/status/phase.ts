@@ -28,6 +28,7 @@ export interface Progress {
   readonly step:
     | 'reading'
     | 'loading'
+    | 'replaying'
     | 'comparing'
     | 'checking'
     | 'checking leases'

@@ -1,4 +1,5 @@
 import { formatBytes, formatCount, formatEntries } from '../../base/util/units.ts';
+import { describeHistory } from '../../history/record/status.ts';
 import { describeStep, describeStepProgress, type PromotionStatus } from '../promotion/types.ts';
 import { figureFilter, hasLearner, isConnected, isSilent, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
@@ -85,6 +86,7 @@ function formatTable(status: Status, { columns }: Terminal): string {
     ['throughput', available('throughput', describeThroughput(status))],
     ...positionRows(status),
     ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],
+    ['history', status.history && describeHistory(status.history)],
     ...sourceRows(status),
     ['destination', describeDestination(status)],
     ...(replica?.members ?? []).map(

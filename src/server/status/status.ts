@@ -1,4 +1,5 @@
 import type { ModeName } from '../../base/model/configuration.ts';
+import type { HistoryStatus } from '../../history/record/status.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import type { HaStatus } from './ha-status.ts';
 import type { Throughput } from './history.ts';
@@ -136,6 +137,8 @@ export interface Status extends SourceSections {
   readonly uptime_seconds: number;
   /** With --ha. */
   readonly ha?: HaStatus;
+  /** With --history-retention. */
+  readonly history?: HistoryStatus;
   readonly replica?: ReplicaStatus;
   readonly switchover?: SwitchoverStatus;
   /** The most recently requested promotion. */

@@ -120,6 +120,7 @@ function canAffect(code: string, side: Side): boolean {
   if (!isErrorCode(code)) return side === 'here';
   const { about } = ERROR_CODES[code];
   if (about === 'connection') return true;
+  if (about === 'history') return false;
   if (isAboutSource(code)) return side === 'source';
   return side === (about === 'destination' ? 'destination' : 'here');
 }

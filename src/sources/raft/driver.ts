@@ -16,6 +16,7 @@ import { PassiveFollower } from './ha/passive-follower.ts';
 import { SharedLearnerPeriod } from './ha/shared-learner-period.ts';
 import { SourceCheck } from './ha/source-check.ts';
 import { LearnerSession } from './learner-session.ts';
+import { recordedLog } from './recorded-log.ts';
 import { requireSourceLeader } from './source-access.ts';
 
 /**
@@ -72,11 +73,11 @@ export class RaftDriver implements SourceDriver<Storage> {
   }
 }
 
-export function openLearnerStorage(
-  { config, metrics }: RunContext,
-  clusterId: bigint,
-): Promise<Storage> {
-  return openStorage(config.dataDir, clusterId, config.logMaxSize, seconds =>
+export async function openLearnerStorage(context: RunContext, clusterId: bigint): Promise<Storage> {
+  const { config, metrics, history } = context;
+  const storage = await openStorage(config.dataDir, clusterId, config.logMaxSize, seconds =>
     metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
   );
+  history?.record(recordedLog(context, storage, clusterId));
+  return storage;
 }

@@ -425,6 +425,7 @@ export class SourceLink {
           this.#lastMessageMs = performance.now();
           lastContact.record();
           this.node.receive(message);
+          this.#context.history?.noteContact(this.leaderCommit.msSinceCaughtUp);
         },
         onPartialAppend: () => {
           this.#arrivedMs = performance.now();

@@ -218,9 +218,10 @@ function profileOf(
   versions: readonly string[],
   voters: number,
 ): SourceProfile {
-  const { sourceElectionTimeout, sourceMaxLearners } = config;
-  // The lessor's minTTL is 1.5 times the election timeout, rounded up to whole seconds (etcdserver
-  // NewServer).
-  const minLeaseTtl = Math.ceil((3 * sourceElectionTimeout) / 2);
-  return sourceProfile(versions, voters, minLeaseTtl, sourceMaxLearners);
+  return sourceProfile(versions, voters, minLeaseTtlOf(config), config.sourceMaxLearners);
+}
+
+/** The lessor's minTTL: 1.5 times the election timeout, in whole seconds (etcdserver NewServer). */
+export function minLeaseTtlOf({ sourceElectionTimeout }: SourceConfig): number {
+  return Math.ceil((3 * sourceElectionTimeout) / 2);
 }

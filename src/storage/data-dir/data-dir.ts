@@ -205,6 +205,14 @@ export class DataDir {
     return join(this.#root, `old-source${suffix}`);
   }
 
+  /**
+   * What --history-retention keeps (src/history). It outlives a direction and a `resync`, because
+   * those may be what the operator needs to go back from.
+   */
+  get timelines(): string {
+    return join(this.#root, 'timelines');
+  }
+
   /** The raft log: received entries and the hard state. */
   get log(): string {
     return this.#pathOf('log');

@@ -70,7 +70,7 @@ export async function readLogCluster(dir: string): Promise<bigint | undefined> {
   return undefined;
 }
 
-async function segmentNames(dir: string): Promise<string[]> {
+export async function segmentNames(dir: string): Promise<string[]> {
   return (await readdir(dir)).filter(name => SEGMENT_NAME.test(name)).sort();
 }
 

@@ -20,6 +20,18 @@ export interface Segment {
   sizeBytes: number;
 }
 
+/** Follows a log's files and commits. No method may throw or reject. */
+export interface LogObserver {
+  /** The segment's first write is on disk. */
+  onSegment(segment: Segment): void;
+  onCommit(index: number): void;
+  /** All entries are about to be discarded, and the log restarts after `index`. */
+  onReset(index: number): void;
+  onClose(): void;
+  /** Resolves once the events so far have been handled. The log deletes no file before that. */
+  idle(): Promise<void>;
+}
+
 export function segmentPath(dir: string, number: number): string {
   return join(dir, `${String(number).padStart(16, '0')}.log`);
 }

@@ -11,7 +11,7 @@ import { MAX_RUN_BYTES, runAt } from './entry-run.ts';
 import type { HardState } from './records.ts';
 import * as records from './records.ts';
 import { type LogContents, recoverLog } from './recover.ts';
-import { createSegmentFile, type Segment, segmentPath } from './segment.ts';
+import { createSegmentFile, type LogObserver, type Segment, segmentPath } from './segment.ts';
 import { scanSegment } from './segment-scan.ts';
 import { WriteBuffer } from './write-buffer.ts';
 
@@ -49,6 +49,7 @@ interface SegmentedLogOptions {
  * with one fsync for all waiting callers.
  */
 export class SegmentedLog {
+  observer: LogObserver | undefined;
   readonly #options: SegmentedLogOptions;
   readonly #cache: EntryCache;
   readonly #buffer = new WriteBuffer();
@@ -69,6 +70,8 @@ export class SegmentedLog {
   #writing: Promise<void> | undefined;
   #failure: SyncerError | undefined;
   #disk = UNMEASURED;
+  /** The number of the segment that `endSegment` was last called for. */
+  #endedSegment = 0;
 
   private constructor(options: SegmentedLogOptions, contents: LogContents) {
     this.#options = options;
@@ -133,6 +136,16 @@ export class SegmentedLog {
     let bytes = this.#buffer.bytes;
     for (const segment of this.#segments) bytes += segment.sizeBytes;
     return bytes;
+  }
+
+  /** The segments that are on disk, oldest first. */
+  get durableSegments(): readonly Segment[] {
+    return this.#segments.filter(segment => segment.isDurable || segment !== this.#current);
+  }
+
+  /** Makes the next write begin a new segment, even though the current one has room. */
+  endSegment(): void {
+    this.#endedSegment = this.#current.number;
   }
 
   /** The result of the last `fitToDisk`. The caller enforces the limit. */
@@ -222,6 +235,7 @@ export class SegmentedLog {
     if (hardState.term !== term || hardState.vote !== vote) this.#needsWrite = true;
     this.#hardState = hardState;
     if (hardState.commit > this.#writtenCommit) this.#writeCommitWhenIdle();
+    this.observer?.onCommit(hardState.commit);
   }
 
   /**
@@ -311,7 +325,7 @@ export class SegmentedLog {
     const dropped = this.#segments.splice(0, keep);
     this.#terms.trim((this.#segments[0] as Segment).base.index);
     this.#marks.dropSegments(dropped);
-    await removeSegments(dropped);
+    await removeSegments(dropped, this.observer);
   }
 
   /**
@@ -332,6 +346,7 @@ export class SegmentedLog {
    */
   async reset(base: Position): Promise<void> {
     await this.sync();
+    this.observer?.onReset(base.index);
     const dropped = this.#segments;
     this.#segments = [];
     this.#marks.clear();
@@ -354,17 +369,22 @@ export class SegmentedLog {
   async #finishReset(dropped: readonly Segment[]): Promise<void> {
     this.#needsWrite = true;
     await this.sync();
-    await removeSegments(dropped);
+    await removeSegments(dropped, this.observer);
   }
 
   /** Writes what remains, followed by a marker of a clean shutdown. */
   async close(): Promise<void> {
-    if (this.#failure === undefined) {
-      await this.sync();
-      // One more batch record tells recovery that everything before it was durable.
-      this.#needsWrite = true;
-      await this.sync();
-      this.#failure = new SyncerError('INTERNAL', 'the log is closed');
+    try {
+      if (this.#failure === undefined) {
+        await this.sync();
+        // One more batch record tells recovery that everything before it was durable.
+        this.#needsWrite = true;
+        await this.sync();
+        this.#failure = new SyncerError('INTERNAL', 'the log is closed');
+      }
+    } finally {
+      this.observer?.onClose();
+      await this.observer?.idle();
     }
     for (const segment of this.#segments) await segment.file?.close();
   }
@@ -406,7 +426,7 @@ export class SegmentedLog {
   #beginWrite(): void {
     if (this.#buffer.bytes > 0) return;
     const { number, sizeBytes } = this.#current;
-    if (sizeBytes >= this.#segmentBytes) {
+    if (sizeBytes >= this.#segmentBytes || number === this.#endedSegment) {
       this.#startSegment({ index: this.lastIndex, term: this.lastTerm }, number + 1);
       return;
     }
@@ -447,6 +467,7 @@ export class SegmentedLog {
       await segment.file.datasync();
       this.#options.onFsync?.((performance.now() - started) / 1000);
       this.#buffer.markWritten();
+      if (!segment.isDurable) this.observer?.onSegment(segment);
       segment.isDurable = true;
       this.#durableIndex = Math.max(this.#durableIndex, Math.min(last, this.#truncatedTo));
       this.#cache.evict(this.#durableIndex);
@@ -511,7 +532,8 @@ export class SegmentedLog {
  * detects the gap after it. Removing the oldest first could leave a segment whose entries replace
  * some before its own base.
  */
-async function removeSegments(segments: readonly Segment[]): Promise<void> {
+async function removeSegments(segments: readonly Segment[], observer?: LogObserver): Promise<void> {
+  if (observer !== undefined) await observer.idle();
   try {
     for (const segment of [...segments].reverse()) {
       await segment.file?.close();

@@ -1,4 +1,5 @@
 import { type ByteString, uint64At } from '../../base/model/bytes.ts';
+import type { Writer } from '../../etcd/wire/cursor.ts';
 
 /** The top-level buckets (server/storage/schema/bucket.go; the same in 3.4 to 3.7). */
 export const BucketName = {
@@ -53,4 +54,16 @@ export function encodeRevision(main: number): Buffer {
   bytes.writeBigUInt64BE(BigInt(main));
   bytes[8] = SEPARATOR;
   return bytes;
+}
+
+/** Reused by `writeRowKey`. A put's key is a tombstone's without the last byte. */
+const TOMBSTONE_KEY = Buffer.concat([encodeRevision(0), Uint8Array.of(TOMBSTONE_MARK)]);
+const PUT_KEY = TOMBSTONE_KEY.subarray(0, REVISION_BYTES);
+
+/** Writes the key of a row. `sub` counts the earlier rows of its revision. */
+export function writeRowKey(writer: Writer, main: number, sub: number, isDelete: boolean): void {
+  PUT_KEY.writeUInt32BE(Math.floor(main / 2 ** 32), 0);
+  PUT_KEY.writeUInt32BE(main % 2 ** 32, 4);
+  PUT_KEY.writeUInt32BE(sub, 13);
+  writer.raw(isDelete ? TOMBSTONE_KEY : PUT_KEY);
 }

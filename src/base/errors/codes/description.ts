@@ -8,6 +8,7 @@ export type ErrorSubject =
   | 'destination'
   | 'connection'
   | 'local'
+  | 'history'
   | 'promotion';
 
 export interface ErrorDescription {

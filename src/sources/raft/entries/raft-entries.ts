@@ -1,11 +1,10 @@
-import { applyEntry } from '../../../apply/apply-entry.ts';
+import { applyInTurns } from '../../../apply/apply-in-turns.ts';
 import type { SourceProfile } from '../../../apply/types.ts';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Applied } from '../../../base/model/changes.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import type { SourceEntries } from '../../../mirror/source/stream.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
-import { TooManyKeys } from '../../../storage/state/live-key-reader.ts';
 import type { State } from '../../../storage/state/state.ts';
 import type { AmbiguityResolver } from './ambiguity-resolver.ts';
 import { ReadAhead } from './read-ahead.ts';
@@ -59,24 +58,5 @@ export class RaftEntries implements SourceEntries<Entry> {
     if (applied.outcome.kind !== 'ambiguous') return applied;
     const { state, resolver } = this.#options;
     return resolver.settle(entry, applied, state, state.durable.index);
-  }
-}
-
-/**
- * Computes an entry's effect with `applyEntry`, synchronously for almost every entry. If the entry
- * deletes so many keys that reading them would block the event loop, they are first read over
- * several turns and a promise is returned. The caller must not advance the state until that promise
- * settles.
- */
-export function applyInTurns(
-  entry: Entry,
-  state: State,
-  profile: SourceProfile,
-): Applied | Promise<Applied> {
-  try {
-    return applyEntry(entry, state, profile);
-  } catch (error) {
-    if (!(error instanceof TooManyKeys)) throw error;
-    return state.readAhead(error).then(() => applyInTurns(entry, state, profile));
   }
 }

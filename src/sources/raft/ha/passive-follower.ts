@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { applyInTurns } from '../../../apply/apply-in-turns.ts';
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { backoffMs } from '../../../base/util/backoff.ts';
 import type { RunContext } from '../../../config/context.ts';
@@ -14,7 +15,6 @@ import type { Storage } from '../../../storage/data-dir/storage.ts';
 import type { TimestampFile } from '../../../storage/data-dir/timestamp-file.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../../storage/state/state.ts';
 import { AmbiguityResolver } from '../entries/ambiguity-resolver.ts';
-import { applyInTurns } from '../entries/raft-entries.ts';
 import { SourceVersions } from '../source-versions.ts';
 import { isFatal, openLog, receiveState, withoutFatalErrors } from './feed-client.ts';
 import { corruptFeed, FeedDecoder, type FeedFrame, type FeedPositions } from './feed-frames.ts';
@@ -298,9 +298,9 @@ export class PassiveFollower implements Follower<Storage> {
     if (!this.#suspectsActive) this.#lastContact.record();
     // `levelSeconds` is the time since the active instance was last caught up with the source. It
     // applies to this instance only if it has every entry that the active one has committed.
-    if (positions.levelSeconds !== undefined && positions.commit <= this.#matchIndex) {
-      this.#lastCaughtUp.record(positions.levelSeconds * 1_000);
-    }
+    const levelSeconds = positions.commit <= this.#matchIndex ? positions.levelSeconds : undefined;
+    const msSinceCaughtUp = levelSeconds === undefined ? undefined : levelSeconds * 1_000;
+    if (msSinceCaughtUp !== undefined) this.#lastCaughtUp.record(msSinceCaughtUp);
     const commit = Math.min(positions.commit, this.#matchIndex);
     const { hardState } = log;
     const term = Math.max(hardState.term, positions.term);
@@ -309,6 +309,7 @@ export class PassiveFollower implements Follower<Storage> {
       vote: term === hardState.term ? hardState.vote : 0n,
       commit: Math.max(hardState.commit, commit),
     });
+    if (!this.#suspectsActive) this.#context.history?.noteContact(msSinceCaughtUp);
     if (positions.held !== undefined) this.#heldAuth.replace(positions.held);
     if (positions.settled !== undefined) await this.#storeSettled(positions.settled);
     await this.#storeVersions(positions);

@@ -1,0 +1,61 @@
+import { APPLIES } from '../../model/configuration.ts';
+import type { ErrorSection } from './description.ts';
+
+/** Errors of --history-retention, and of `history`, `undo` and `restore`. */
+export const HISTORY_ERRORS = {
+  HISTORY_NO_BASE: {
+    what: 'There is no snapshot from which the log could be replayed.',
+    why: 'Raft entries are requests, so their results depend on the data before them. --history-retention is off or has no base yet, or the backup in --snapshot is too old, too new or of another cluster.',
+    action:
+      "Copy each member's `member/wal` folder now, because etcd keeps only five files. Then pass the one that reaches back furthest as --from-wal, and as --snapshot the last backup from before the bad write. See docs/undo.md.",
+    effect: 'stops',
+    appliesTo: APPLIES.always,
+  },
+  HISTORY_RANGE: {
+    what: 'The history does not cover the requested revision or time.',
+    why: 'The target has expired, has not arrived yet, or lies in a gap. A gap follows a switchover, a restored source, or an outage that outlasted the log of the leader.',
+    action:
+      "Use one of the targets in the message. If they do not suit, try the data directory of another instance under --ha, or a member's WAL with --from-wal.",
+    effect: 'stops',
+    appliesTo: APPLIES.always,
+  },
+  HISTORY_DAMAGED: {
+    what: 'A file of the history is damaged or missing.',
+    why: 'The message names the file. No snapshot was written and no key was changed, and a listing ends at the damage.',
+    action:
+      "Check the disk (`dmesg`). Move a damaged .db file away: an older base is then used. Move a damaged .times file away: only its times are lost. With a damaged .log file, choose a target before the damage or after the next base, or use another instance's data directory or --from-wal.",
+    effect: 'stops',
+    appliesTo: APPLIES.learner,
+  },
+  HISTORY_WORK_DIR: {
+    what: 'A replay has no room for its files.',
+    why: "A replay builds a temporary copy of the source's data. On the disk of --data-dir, it also leaves the space that the service would otherwise free by deleting history.",
+    action: 'Pass a writable folder on a larger disk as --work-dir, and put --out there too.',
+    effect: 'stops',
+    appliesTo: APPLIES.always,
+  },
+  HISTORY_OTHER_CLUSTER: {
+    what: '`undo` was pointed at another cluster than the one that made the writes.',
+    why: 'The cluster IDs differ, or the cluster has not reached the revisions because it was restored or rebuilt since. Nothing was written.',
+    action:
+      'Check --endpoints. If that cluster has replaced the original one, for example in a switchover or a failover, confirm it with --allow-cluster and the ID from the message.',
+    effect: 'stops',
+    appliesTo: APPLIES.always,
+  },
+  HISTORY_SHORTENED: {
+    what: 'History was deleted before --history-retention had passed.',
+    why: "It had outgrown --log-max-size, or the disk had less free space than 768 MiB plus twice the source's database. Replication is not affected.",
+    action:
+      'Enlarge the disk of --data-dir, or raise --log-max-size and restart etcd-syncer, as the message says. `etcd-syncer status` shows what can still be restored.',
+    effect: 'reported',
+    appliesTo: APPLIES.learner,
+  },
+  HISTORY_FAILED: {
+    what: 'The history could not be written, or could not get a new base.',
+    why: 'The message gives the cause. The file system must support hard links. A base that is downloaded from the source needs --source-endpoints and, with auth, a --source-user with the root role. Replication is not affected.',
+    action:
+      'Fix the cause. etcd-syncer tries again at growing intervals of up to 30 minutes, and at once after a restart. `etcd-syncer status` shows what can be restored meanwhile.',
+    effect: 'reported',
+    appliesTo: APPLIES.learner,
+  },
+} as const satisfies ErrorSection;

@@ -1,0 +1,107 @@
+import { type ByteString, fromByteString, toByteString } from '../base/model/bytes.ts';
+import { formatCountOf } from '../base/util/units.ts';
+import { quote } from '../etcd/wire/describe.ts';
+import type { ListedEntry, ListItem } from '../history/list.ts';
+import type { KeyWrite } from '../history/replay/replay.ts';
+import type { Timeline } from '../history/replay/timeline.ts';
+import type { TimeMark } from '../history/store/time-marks.ts';
+import { describeUncertainty } from './history-input.ts';
+
+const KEYS_PER_ENTRY = 10;
+
+export interface ListStyle {
+  readonly values?: boolean;
+  readonly allKeys?: boolean;
+}
+
+export function* textLines(item: ListItem, style: ListStyle): Generator<string> {
+  if (item.kind === 'entry') yield* entryText(item, style);
+  else if (item.kind === 'uncertain') yield* describeUncertainty(item.uncertain);
+  else {
+    const { timeline, cluster_id, from_revision, from, to } = windowOf(item.timeline);
+    if (item.followsGap) yield '\nGap: any writes between these timelines are missing.\n';
+    const period = from === undefined ? '' : `, ${from} to ${to}`;
+    yield `Timeline ${timeline}: cluster ${cluster_id} after revision ${from_revision}${period}`;
+  }
+}
+
+/** An entry has one object for each key, since it can delete millions. */
+export function* jsonLines(item: ListItem, style: ListStyle): Generator<string> {
+  const timeline = item.timeline.id;
+  if (item.kind === 'entry') yield* entryJson(item, style);
+  else if (item.kind === 'uncertain')
+    yield JSON.stringify({ type: 'uncertain', timeline, ...item.uncertain });
+  else {
+    if (item.followsGap) yield JSON.stringify({ type: 'gap' });
+    yield JSON.stringify({ type: 'timeline', ...windowOf(item.timeline) });
+  }
+}
+
+/** `key` is for reading. It is inexact if the key is not UTF-8. */
+export function keyFields(key: ByteString): { key: string; key_base64: string } {
+  const bytes = fromByteString(key);
+  return { key: bytes.toString('utf8'), key_base64: bytes.toString('base64') };
+}
+
+export function timeFields(arrival: TimeMark | undefined): { time?: string; late?: boolean } {
+  return arrival ? { time: new Date(arrival.timeMs).toISOString(), late: arrival.isLate } : {};
+}
+
+export function describeArrival({ timeMs, isLate }: TimeMark): string {
+  return `${new Date(timeMs).toISOString()}${isLate ? ' or earlier' : ''}`;
+}
+
+function* entryText(entry: ListedEntry, { values, allKeys }: ListStyle): Generator<string> {
+  const { revision, index, arrival, user, request, writes, doubt } = entry;
+  const columns = [
+    `revision ${revision}`,
+    `index ${index}`,
+    arrival && describeArrival(arrival),
+    user && `user ${quote(user)}`,
+    request,
+  ];
+  yield columns.filter(Boolean).join('  ');
+  if (doubt !== undefined) yield `    UNCERTAIN: ${doubt}`;
+  const shown = allKeys ? writes : writes.slice(0, KEYS_PER_ENTRY);
+  for (const write of shown) {
+    const value = values ? valueIn(entry, write) : undefined;
+    const suffix = value ? ` ${write.record ? '=' : 'was'} ${quote(toByteString(value))}` : '';
+    yield `    ${write.record ? 'put   ' : 'delete'} ${quote(write.key)}${suffix}`;
+  }
+  if (shown.length < writes.length)
+    yield `    and ${formatCountOf(writes.length - shown.length, 'more key')} (--all-keys)`;
+}
+
+function* entryJson(entry: ListedEntry, { values }: ListStyle): Generator<string> {
+  const { timeline, revision, index, arrival, user, request, writes, doubt } = entry;
+  const common = {
+    timeline: timeline.id,
+    revision,
+    index,
+    ...timeFields(arrival),
+    user: fromByteString(user).toString('utf8'),
+    request,
+    uncertain: doubt,
+  };
+  if (writes.length === 0) yield JSON.stringify({ type: 'other', ...common });
+  for (const write of writes) {
+    const value = values ? valueIn(entry, write) : undefined;
+    yield JSON.stringify({
+      type: write.record ? 'put' : 'delete',
+      ...common,
+      ...keyFields(write.key),
+      value_base64: value && Buffer.from(value).toString('base64'),
+    });
+  }
+}
+
+function valueIn({ before }: ListedEntry, { key, record }: KeyWrite): Uint8Array | undefined {
+  return (record ?? before.getKey(key))?.value;
+}
+
+function windowOf({ id, clusterId, start, endMs }: Timeline) {
+  const times = endMs === undefined ? [] : [start.timeMs, endMs];
+  const [from, to] = times.map(timeMs => new Date(timeMs).toISOString());
+  const cluster_id = clusterId.toString(16);
+  return { timeline: id, cluster_id, from_revision: start.revision, from, to };
+}

@@ -1,0 +1,72 @@
+import type { Command } from 'commander';
+import { formatEntries } from '../base/util/units.ts';
+import { type ListFilter, listHistory } from '../history/list.ts';
+import type { Interval } from '../history/selection.ts';
+import { printLines } from './command-io.ts';
+import { addOptions } from './command-options.ts';
+import {
+  addInputFlags,
+  addKeyFlags,
+  type InputFlags,
+  type KeyFlags,
+  parseRevisions,
+  parseTime,
+  selectedKeys,
+} from './history-flags.ts';
+import { withHistory } from './history-input.ts';
+import { jsonLines, type ListStyle, textLines } from './history-report.ts';
+
+interface HistoryFlags extends InputFlags, KeyFlags, ListStyle {
+  readonly revisions?: Interval;
+  readonly since?: number;
+  readonly until?: number;
+  readonly deletes?: boolean;
+}
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer history --data-dir=/var/lib/etcd-syncer --since=1h --deletes
+  etcd-syncer history --from-wal=wal-copy --snapshot=backup.db --match='/registry/*/shop/*'`;
+
+export function historyCommand(parent: Command): void {
+  const command = addKeyFlags(parent.command('history'))
+    .description("list the source's past writes, with their revision, time, user and keys")
+    .option('--revisions <range>', 'only these revisions: A..B, A.., ..B or A', parseRevisions)
+    .option(
+      '--since <time>',
+      'only from this time on: 2026-03-01T14:05:00Z, or 90m ago as 90m',
+      parseTime,
+    )
+    .option('--until <time>', 'only up to this time', parseTime)
+    .option('--deletes', 'only deleted keys')
+    .option('--values', 'also print the values that were written or deleted')
+    .option('--all-keys', 'print every key of a large request; --json always does')
+    .option('--json', 'print one JSON object per line; the last has the type "end"');
+  addOptions(addInputFlags(command), 'history').addHelpText('after', EXAMPLES).action(printHistory);
+}
+
+async function printHistory(flags: HistoryFlags): Promise<void> {
+  const linesOf = flags.json ? jsonLines : textLines;
+  let entries = 0;
+  await withHistory(flags, async ({ timelines, workspace, bar }) => {
+    for await (const item of listHistory(timelines, filterOf(flags), workspace)) {
+      if (item.kind === 'entry') entries += 1;
+      if (process.stdout.isTTY) bar.erase();
+      await printLines(linesOf(item, flags));
+    }
+  });
+  await printLines([
+    flags.json ? JSON.stringify({ type: 'end', entries }) : `${formatEntries(entries)} listed.`,
+  ]);
+}
+
+function filterOf(flags: HistoryFlags): ListFilter {
+  const { revisions, since, until, deletes } = flags;
+  const hasTimes = since !== undefined || until !== undefined;
+  return {
+    isSelected: selectedKeys(flags),
+    revisions,
+    times: hasTimes ? { from: since ?? 0, to: until ?? Number.POSITIVE_INFINITY } : undefined,
+    onlyDeletes: deletes,
+  };
+}

@@ -1,0 +1,104 @@
+import { dirname } from 'node:path';
+import type { Command } from 'commander';
+import { SyncerError } from '../base/errors/errors.ts';
+import { printable } from '../base/util/printable.ts';
+import { formatBytes, formatCountOf } from '../base/util/units.ts';
+import type { Target } from '../history/replay/target.ts';
+import { type Restored, restore } from '../history/restore/restore.ts';
+import { requireCreatable } from '../storage/snapshot/new-file.ts';
+import { printResult } from './command-io.ts';
+import { addOptions, parseCount } from './command-options.ts';
+import { addInputFlags, type InputFlags, parseTime } from './history-flags.ts';
+import { describeUncertainty, withHistory } from './history-input.ts';
+import { describeArrival, timeFields } from './history-report.ts';
+import { parseMembers, restoreCommands, type StandbyMember } from './shell-commands.ts';
+
+/** Clients have seen later revisions. These flags skip them, and make every watcher list again. */
+const BUMP_FLAGS = ['--bump-revision=1000000000', '--mark-compacted'];
+const TARGET_KINDS = ['revision', 'time', 'index'] as const;
+
+interface RestoreFlags extends InputFlags, Partial<Record<Target['kind'], number>> {
+  readonly out: string;
+  readonly initialCluster?: readonly StandbyMember[];
+}
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer restore --data-dir=/var/lib/etcd-syncer --time=2026-03-01T14:05:00Z --out=restored.db
+  etcd-syncer restore --from-wal=wal-copy --snapshot=backup.db --revision=4710 --out=restored.db`;
+
+export function restoreCommand(parent: Command): void {
+  const command = parent
+    .command('restore')
+    .description('write a snapshot of the source as it was at a past revision or time')
+    .option('--revision <n>', 'the last revision to include, or `latest`', text =>
+      text === 'latest' ? Number.POSITIVE_INFINITY : parseCount(text),
+    )
+    .option(
+      '--time <time>',
+      'the moment to go back to: 2026-03-01T14:05:00Z, or 90m ago as 90m',
+      parseTime,
+    )
+    .option(
+      '--index <n>',
+      'the last raft entry to include; changes to users and roles have no revision of their own',
+      parseCount,
+    )
+    .requiredOption('--out <file>', 'the file to write; it must not exist yet')
+    .option(
+      '--initial-cluster <members>',
+      'the members for which to print `etcdutl snapshot restore`, as name=peer-url,...',
+      parseMembers,
+    )
+    .option('--json', 'print a JSON object');
+  addOptions(addInputFlags(command), 'history').addHelpText('after', EXAMPLES).action(runRestore);
+}
+
+async function runRestore(flags: RestoreFlags): Promise<void> {
+  const { out, initialCluster } = flags;
+  const target = targetOf(flags);
+  await requireCreatable(out);
+  const restored = await withHistory(
+    { workDir: dirname(out), ...flags },
+    ({ timelines, workspace }) => restore(timelines, { target, out, workspace }),
+  );
+  const { timeline, arrival, clusterVersion, ...figures } = restored;
+  // A new token gives a new cluster ID, which keeps old members and standbys from joining.
+  const token = `etcd-restored-${Date.now()}`;
+  const commands = restoreCommands(out, initialCluster, { token, flags: BUMP_FLAGS });
+  const report = {
+    file: out,
+    timeline: timeline.id,
+    cluster_id: timeline.clusterId.toString(16),
+    cluster_version: clusterVersion,
+    ...timeFields(arrival),
+    ...figures,
+    commands,
+  };
+  printResult(flags, report, () => describe(out, restored, commands));
+}
+
+function targetOf(flags: RestoreFlags): Target {
+  const [target, another] = TARGET_KINDS.flatMap(kind => {
+    const at = flags[kind];
+    return at === undefined ? [] : [{ kind, at }];
+  });
+  if (target !== undefined && another === undefined) return target;
+  throw new SyncerError('CONFIG_INVALID', 'pass exactly one of --revision, --time and --index');
+}
+
+function describe(out: string, restored: Restored, commands: readonly string[]): string {
+  const { timeline, revision, index, arrival, bytes, keys, leases, users, roles } = restored;
+  const counts = Object.entries({ key: keys, lease: leases, user: users, role: roles });
+  return [
+    `Wrote ${printable(out)} (${formatBytes(bytes)}): ${counts.map(([noun, count]) => formatCountOf(count, noun)).join(', ')}.`,
+    `It holds cluster ${timeline.clusterId.toString(16)} at revision ${revision} (timeline ${timeline.id}, index ${index}${arrival ? `, ${describeArrival(arrival)}` : ''}).`,
+    ...describeUncertainty(restored.uncertain),
+    '',
+    'To start a cluster from it, stop the members, move their data directories aside, and run on each:',
+    '',
+    ...commands,
+    ...(restored.clusterVersion.startsWith('3.4.') ? ['', 'Use the etcdutl of etcd 3.5.'] : []),
+    '',
+  ].join('\n');
+}

@@ -1,0 +1,114 @@
+import type { ByteString } from '../base/model/bytes.ts';
+import type { Change, StateReader } from '../base/model/changes.ts';
+import { describeRequest } from '../etcd/wire/describe.ts';
+import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
+import type { Entry } from '../etcd/wire/types.ts';
+import type { Uncertainty } from './replay/carried.ts';
+import { type KeyWrite, Replay, type Replayed, writesOf } from './replay/replay.ts';
+import { requireTimes } from './replay/target.ts';
+import type { Timeline } from './replay/timeline.ts';
+import type { Workspace } from './replay/workspace.ts';
+import type { Interval, KeyTest } from './selection.ts';
+import type { TimeMark } from './store/time-marks.ts';
+
+/** Entries with these changes are listed although they write no key. */
+const NOTABLE: readonly Change['kind'][] = ['auth', 'compact', 'lease-grant', 'lease-revoke'];
+const ALWAYS: Interval = { from: 0, to: Number.POSITIVE_INFINITY };
+
+export interface ListFilter {
+  readonly isSelected?: KeyTest | undefined;
+  readonly revisions?: Interval | undefined;
+  /** In Unix milliseconds. */
+  readonly times?: Interval | undefined;
+  readonly onlyDeletes?: boolean | undefined;
+}
+
+export interface ListedEntry extends Pick<Replayed, 'revision' | 'doubt'> {
+  readonly kind: 'entry';
+  readonly timeline: Timeline;
+  readonly index: number;
+  readonly arrival: TimeMark | undefined;
+  /** Empty if the request names none. */
+  readonly user: ByteString;
+  /** Contains neither values nor passwords. */
+  readonly request: string;
+  /** Those that pass the filter. */
+  readonly writes: readonly KeyWrite[];
+  /** The data before the entry. Valid until the next item is requested. */
+  readonly before: StateReader;
+}
+
+/** Every timeline is announced, even if the filter excludes it, so that no gap goes unnoticed. */
+export type ListItem =
+  | { readonly kind: 'timeline'; readonly timeline: Timeline; readonly followsGap: boolean }
+  | ListedEntry
+  | { readonly kind: 'uncertain'; readonly timeline: Timeline; readonly uncertain: Uncertainty };
+
+/** Yields the entries that changed something and pass the filter, oldest first. */
+export async function* listHistory(
+  timelines: readonly Timeline[],
+  filter: ListFilter,
+  workspace: Workspace,
+): AsyncGenerator<ListItem> {
+  if (filter.times !== undefined) requireTimes(timelines);
+  const { revisions = ALWAYS, times = ALWAYS } = filter;
+  for (const timeline of timelines) {
+    yield { kind: 'timeline', timeline, followsGap: timeline !== timelines[0] };
+    const { start, bases, endMs = times.from } = timeline;
+    if (start.revision > revisions.to || start.timeMs > times.to || endMs < times.from) continue;
+    const base = bases.findLast(each => each.revision < revisions.from || each.timeMs < times.from);
+    await using replay = await Replay.open(timeline, base ?? start, workspace);
+    yield* listEntries(timeline, replay, filter);
+    const { uncertain } = replay;
+    if (uncertain.count > 0) yield { kind: 'uncertain', timeline, uncertain };
+  }
+}
+
+async function* listEntries(
+  timeline: Timeline,
+  replay: Replay,
+  { revisions = ALWAYS, times = ALWAYS, isSelected, onlyDeletes = false }: ListFilter,
+): AsyncGenerator<ListedEntry> {
+  const { marks } = replay.input;
+  const firstIndex = marks.indexAt(times.from - 1) + 1;
+  // Entries that arrived late may have been written before the end of the interval.
+  const untilMs = marks.gapAt(times.to)?.toMs ?? times.to;
+  const lastIndex = Number.isFinite(untilMs) ? marks.indexAt(untilMs) : undefined;
+  const listsAll = isSelected === undefined && !onlyDeletes;
+  const selectedIn = (changes: readonly Change[]): KeyWrite[] =>
+    [...writesOf(changes)].filter(
+      ({ key, record }) => !(onlyDeletes && record) && isSelected?.(key) !== false,
+    );
+  const isListed = ({ changes }: Pick<Replayed, 'changes'>): boolean =>
+    (listsAll && changes.some(({ kind }) => NOTABLE.includes(kind))) ||
+    selectedIn(changes).length > 0;
+
+  for await (const replayed of replay.entries(lastIndex)) {
+    const { entry, changes, revision, doubt, alternatives } = replayed;
+    if (revision > revisions.to) return;
+    if (revision < revisions.from || entry.index < firstIndex) continue;
+    if (!(isListed(replayed) || alternatives?.some(({ applied }) => isListed(applied)))) continue;
+    const { user, request } = originOf(entry);
+    yield {
+      kind: 'entry',
+      timeline,
+      index: entry.index,
+      revision,
+      arrival: marks.arrivalOf(entry.index),
+      user,
+      request,
+      writes: selectedIn(changes),
+      doubt,
+      before: replay.state,
+    };
+  }
+}
+
+/** The keys of a put or a transaction are listed as writes, so the request does not repeat them. */
+function originOf({ data }: Entry): Pick<ListedEntry, 'user' | 'request'> {
+  const payload = decodePayload(data, { v2Requests: true });
+  if (payload.kind !== 'v3') return { user: '' as ByteString, request: payload.kind };
+  const { header, request } = payload;
+  const isWrite = request.kind === 'put' || request.kind === 'txn';
+  return { user: header.username, request: isWrite ? request.kind : describeRequest(request) };
+}

@@ -1,0 +1,159 @@
+import { fork } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdir, rm } from 'node:fs/promises';
+import { fileURLToPath } from 'node:url';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { pathOf, type ReceivedFile, type TimelineFolder } from '../store/layout.ts';
+import { isBaseDue, type Limits, reserveBytes, type Usage } from '../store/retention.ts';
+import type { LogTap } from './log-tap.ts';
+
+const PROGRAM = fileURLToPath(new URL('./base-process.js', import.meta.url));
+/** A database is on disk up to three times while a base is made, and twice more in the reserve. */
+const COPIES_ON_DISK = 5;
+/** After these errors, the entries cannot lead to a new base. */
+const DAMAGE: readonly ErrorCode[] = ['HISTORY_DAMAGED', 'POISON_TXN', 'SOURCE_ENTRY_UNKNOWN'];
+
+/** What base-process.ts does. A snapshot's `index` defaults to the one stored in it. */
+export type BaseJob = { readonly root: string; readonly dir: string; readonly timeMs: number } & (
+  | { readonly kind: 'import'; readonly file: string; readonly index?: number }
+  | { readonly kind: 'roll'; readonly index: number }
+);
+
+export interface BaseFailure {
+  readonly code: ErrorCode;
+  readonly message: string;
+}
+
+interface BaseMakerOptions extends Limits {
+  readonly root: string;
+  readonly logger: Logger;
+}
+
+type Work = (signal: AbortSignal) => Promise<void>;
+
+/**
+ * Makes bases, one at a time and in a child process. A timeline's first base is the snapshot that
+ * replication started from. Later ones are rolled forward from it. The source is asked for a
+ * snapshot only if neither is possible.
+ */
+export class BaseMaker {
+  readonly #options: BaseMakerOptions;
+  readonly #onFailed: (error: unknown) => void;
+  #running: { readonly abort: AbortController; readonly done: Promise<void> } | undefined;
+  /** The path of a base that cannot be rolled forward. */
+  #deadEnd: string | undefined;
+
+  constructor(options: BaseMakerOptions, onFailed: (error: unknown) => void) {
+    this.#options = options;
+    this.#onFailed = onFailed;
+  }
+
+  get isBusy(): boolean {
+    return this.#running !== undefined;
+  }
+
+  /** @param current the timeline that `tap` is recording */
+  startDueWork(usage: Usage, current: TimelineFolder, tap: LogTap): void {
+    const work = this.#dueWork(usage, current, tap);
+    if (work === undefined) return;
+    const abort = new AbortController();
+    const done = this.#inWorkFolder(() => work(abort.signal))
+      .catch((error: unknown) => {
+        if (!abort.signal.aborted) this.#onFailed(error);
+      })
+      .finally(() => {
+        this.#running = undefined;
+      });
+    this.#running = { abort, done };
+  }
+
+  async cancel(): Promise<void> {
+    this.#running?.abort.abort();
+    await this.#running?.done;
+  }
+
+  #dueWork(usage: Usage, current: TimelineFolder, tap: LogTap): Work | undefined {
+    for (const { dir, received } of usage.timelines)
+      for (const file of received) return signal => this.#import(dir, file, signal);
+    const base = current.bases.at(-1);
+    if (base !== undefined && base.path !== this.#deadEnd) {
+      const isDue = isBaseDue(current, usage.nowMs, this.#options);
+      return isDue ? signal => this.#roll(current, tap, signal) : undefined;
+    }
+    // A source that the log is not keeping up with may have another history by now.
+    if (!tap.isCurrent || current.lastIndex === 0) return undefined;
+    return signal => this.#download(current, tap, usage.freeBytes, signal);
+  }
+
+  async #import(dir: string, file: ReceivedFile, signal: AbortSignal): Promise<void> {
+    const { path, index, timeMs } = file;
+    const { root } = this.#options;
+    try {
+      await this.#run({ kind: 'import', root, dir, file: path, index, timeMs }, signal);
+    } catch (error) {
+      if (isDamage(error)) await rm(path, { force: true });
+      throw error;
+    }
+    await rm(path, { force: true });
+  }
+
+  async #roll({ dir, bases }: TimelineFolder, tap: LogTap, signal: AbortSignal): Promise<void> {
+    const mark = await tap.beginPart(signal);
+    if (mark === undefined || tap.dir !== dir) return;
+    const { index, timeMs } = mark;
+    try {
+      await this.#run({ kind: 'roll', root: this.#options.root, dir, index, timeMs }, signal);
+    } catch (error) {
+      if (isDamage(error)) this.#deadEnd = bases.at(-1)?.path;
+      throw error;
+    }
+  }
+
+  async #download(
+    { dir }: TimelineFolder,
+    tap: LogTap,
+    freeBytes: number,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { root, maxBytes, logger } = this.#options;
+    logger.info('downloading a snapshot of the source as a base for the history');
+    await tap.beginPart(signal);
+    const room = Math.min(maxBytes, (freeBytes - reserveBytes(0)) / COPIES_ON_DISK);
+    const file = await tap.source.download(pathOf.work(root), room, signal);
+    if (tap.dir === dir)
+      await this.#run({ kind: 'import', root, dir, file, timeMs: Date.now() }, signal);
+  }
+
+  async #run(job: BaseJob, signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    const child = fork(PROGRAM, [JSON.stringify(job)], {
+      execArgv: [],
+      env: { ...process.env, NODE_OPTIONS: '' },
+      stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
+    });
+    let failure: BaseFailure | undefined;
+    child.on('message', (message: BaseFailure) => {
+      failure = message;
+    });
+    signal.addEventListener('abort', () => child.kill('SIGKILL'));
+    const [exitCode, exitSignal] = await once(child, 'close');
+    if (failure !== undefined) throw new SyncerError(failure.code, failure.message);
+    if (exitCode !== 0)
+      throw new Error(
+        `the process that makes bases ended with ${exitSignal ?? `code ${exitCode}`}`,
+      );
+    this.#options.logger.info({ dir: job.dir }, 'added a base to the history');
+  }
+
+  async #inWorkFolder(work: () => Promise<void>): Promise<void> {
+    const dir = pathOf.work(this.#options.root);
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await work().finally(() => rm(dir, { recursive: true, force: true }));
+  }
+}
+
+function isDamage(error: unknown): boolean {
+  return DAMAGE.includes(toSyncerError(error).code);
+}

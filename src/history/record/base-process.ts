@@ -1,0 +1,63 @@
+// Child process of base-maker.ts. Its argument is a BaseJob, and its only message a BaseFailure.
+import { rename } from 'node:fs/promises';
+import { constants, setPriority } from 'node:os';
+import { join } from 'node:path';
+import { toSyncerError } from '../../base/errors/errors.ts';
+import { syncDirectory } from '../../base/util/files.ts';
+import { limitHeapGrowth } from '../../base/util/heap.ts';
+import { required } from '../../base/util/required.ts';
+import { exportSnapshot } from '../../storage/snapshot/export.ts';
+import { openBase, storedTimeline } from '../replay/stored-timeline.ts';
+import { Workspace } from '../replay/workspace.ts';
+import { restore } from '../restore/restore.ts';
+import { type Base, listTimelines, pathOf, type TimelineFolder } from '../store/layout.ts';
+import type { BaseFailure, BaseJob } from './base-maker.ts';
+
+async function makeBase(job: BaseJob): Promise<void> {
+  const { root, dir, timeMs } = job;
+  const found = (await listTimelines(root)).find(each => each.dir === dir);
+  const folder = required(found, `the timeline ${dir}`);
+  using workspace = await Workspace.create({ parent: pathOf.work(root), historyRoot: root });
+  const out = join(workspace.dir, 'base.db');
+  const { index, revision } =
+    job.kind === 'import'
+      ? await importSnapshot(job, folder, out, workspace)
+      : await restore([storedTimeline(folder)], {
+          target: { kind: 'index', at: job.index },
+          out,
+          workspace,
+          isBase: true,
+        });
+  await rename(out, pathOf.base(dir, { index, revision, timeMs }));
+  await syncDirectory(dir);
+}
+
+/** Verifies a snapshot, and copies it with a checksum, which one from the leader lacks. */
+async function importSnapshot(
+  job: Extract<BaseJob, { kind: 'import' }>,
+  { segments }: TimelineFolder,
+  out: string,
+  workspace: Workspace,
+): Promise<Omit<Base, 'timeMs'>> {
+  await using snapshot = await openBase(job.file);
+  const { revision, bytes } = snapshot.meta;
+  const index = job.index ?? snapshot.meta.index;
+  if (index < (segments[0]?.index ?? 0))
+    throw new Error(`the source's snapshot ends at entry ${index}, before the local log begins`);
+  await workspace.requireSpace(bytes);
+  await exportSnapshot(job.file, out);
+  return { index, revision };
+}
+
+setPriority(constants.priority.PRIORITY_LOW);
+limitHeapGrowth();
+// The parent decides when this process ends, even if a signal goes to the whole service.
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2']) process.on(signal, () => undefined);
+process.on('disconnect', () => process.exit(1));
+try {
+  await makeBase(JSON.parse(process.argv[2] ?? ''));
+  process.exit(0);
+} catch (error) {
+  const { code, message } = toSyncerError(error);
+  process.send?.({ code, message } satisfies BaseFailure, () => process.exit(1));
+}

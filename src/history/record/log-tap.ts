@@ -1,0 +1,227 @@
+import { link, mkdir, rm, stat, writeFile } from 'node:fs/promises';
+import { syncDirectory } from '../../base/util/files.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { Storage } from '../../storage/data-dir/storage.ts';
+import type { LogObserver, Segment } from '../../storage/log/segment.ts';
+import { listTimelines, pathOf, type TimelineFolder, unlessMissing } from '../store/layout.ts';
+import { hasSnapshot } from '../store/retention.ts';
+import { factsFile } from '../store/source-facts.ts';
+import { type TimeMark, TimeMarkWriter } from '../store/time-marks.ts';
+import { Arrivals } from './arrivals.ts';
+
+const FLUSH_MS = 100;
+/** Time for the last entries of a segment to be committed. */
+const COMMIT_MS = 500;
+
+/** A log to record, and the source that fills it. */
+export interface RecordedLog extends Pick<Storage, 'log' | 'snapshots' | 'settled'> {
+  readonly clusterId: bigint;
+  /** In seconds. */
+  readonly minLeaseTtl: number;
+  /** Returns the members' etcd versions; none if they are unknown. */
+  readonly versions: () => Promise<readonly string[]>;
+  /** Saves a snapshot of the source in `dir`, and returns its path. */
+  readonly download: (dir: string, maxBytes: number, signal: AbortSignal) => Promise<string>;
+}
+
+interface OpenTimeline {
+  readonly dir: string;
+  times: TimeMarkWriter;
+  /** True if the timeline starts with the cluster's first entry, and that has yet to arrive. */
+  awaitsFirstEntry: boolean;
+}
+
+/**
+ * Records one log into timelines. It hard-links each segment, so no entry is copied, and writes the
+ * time marks. Its file operations run in the order of the log's events. If one fails, recording
+ * stops until the next `start`, and the log never sees the error.
+ */
+export class LogTap implements LogObserver {
+  readonly source: RecordedLog;
+  readonly #root: string;
+  readonly #onFailed: (error: unknown) => void;
+  readonly #timer: NodeJS.Timeout;
+  #arrivals: Arrivals;
+  #timeline: OpenTimeline | undefined;
+  #queue = Promise.resolve();
+  #isClosed = false;
+
+  constructor(root: string, source: RecordedLog, onFailed: (error: unknown) => void) {
+    this.source = source;
+    this.#root = root;
+    this.#onFailed = onFailed;
+    this.#arrivals = new Arrivals(this.#commit);
+    this.#timer = setInterval(() => this.#flush(), FLUSH_MS).unref();
+    source.log.observer = this;
+  }
+
+  /** The folder of the timeline that is being recorded. */
+  get dir(): string | undefined {
+    return this.#timeline?.dir;
+  }
+
+  get isCurrent(): boolean {
+    return this.#arrivals.isCurrent(Date.now());
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Continues the newest timeline if the log does, and otherwise begins a new one. */
+  start(): void {
+    if (this.#isClosed) return;
+    this.stop();
+    const { base, durableSegments } = this.source.log;
+    const commit = this.#commit;
+    this.#enqueue(() => this.#open(durableSegments, base.index, commit));
+  }
+
+  stop(): void {
+    this.#flush();
+    this.#enqueue(() => this.#close());
+  }
+
+  /** Starts new files, and returns a mark from which on a base needs none of the earlier ones. */
+  async beginPart(signal: AbortSignal): Promise<TimeMark | undefined> {
+    this.source.log.endSegment();
+    await pause(COMMIT_MS, signal);
+    this.#withTimeline(async timeline => {
+      const { index, timeMs } = timeline.times.last;
+      await timeline.times.close();
+      timeline.times = await TimeMarkWriter.open(pathOf.times(timeline.dir, index), index, timeMs);
+    });
+    await this.#queue;
+    return this.#timeline?.times.last;
+  }
+
+  onContact(msSinceCaughtUp: number | undefined): void {
+    const nowMs = Date.now();
+    this.#arrivals.contact(
+      msSinceCaughtUp === undefined ? undefined : nowMs - msSinceCaughtUp,
+      nowMs,
+    );
+  }
+
+  onCommit(index: number): void {
+    this.#arrivals.commit(index, Date.now());
+  }
+
+  onSegment(segment: Segment): void {
+    this.#withTimeline(({ dir }) => linkSegments([segment], dir));
+  }
+
+  onReset(index: number): void {
+    this.stop();
+    this.#arrivals = new Arrivals(index);
+    this.#enqueue(() => this.#open([], index, index));
+  }
+
+  onClose(): void {
+    this.#isClosed = true;
+    clearInterval(this.#timer);
+    this.stop();
+  }
+
+  idle(): Promise<void> {
+    return this.#queue;
+  }
+
+  get #commit(): number {
+    const { hardState, durableIndex } = this.source.log;
+    return Math.min(hardState.commit, durableIndex);
+  }
+
+  #flush(): void {
+    const marks = this.#arrivals.take(this.source.log.durableIndex);
+    if (marks.length === 0) return;
+    this.#withTimeline(async timeline => {
+      await timeline.times.append(marks);
+      await addEmptyBase(timeline);
+    });
+  }
+
+  async #open(segments: readonly Segment[], baseIndex: number, commit: number): Promise<void> {
+    const timelines = await listTimelines(this.#root);
+    const newest = timelines.at(-1);
+    const shared = newest === undefined ? 0 : await countShared(newest, segments);
+    const continued = shared > 0 ? newest : undefined;
+    const dir = continued?.dir ?? (await this.#create(newest));
+    await linkSegments(segments.slice(shared), dir);
+    const timeMs = Math.max(Date.now(), continued?.endMs ?? 0);
+    // A killed process may have marked a commit that it had not written to the log.
+    const index = Math.max(commit, continued?.lastIndex ?? 0);
+    const times = await TimeMarkWriter.open(pathOf.times(dir, index), index, timeMs);
+    const needsBase = continued === undefined || !hasSnapshot(continued);
+    this.#timeline = { dir, times, awaitsFirstEntry: needsBase && baseIndex === 0 };
+    await addEmptyBase(this.#timeline);
+    const pending = needsBase ? this.source.snapshots.find(baseIndex) : undefined;
+    if (pending) await unlessMissing(link(pending.file, pathOf.received(dir, baseIndex, timeMs)));
+  }
+
+  async #create(newest: TimelineFolder | undefined): Promise<string> {
+    const { clusterId, minLeaseTtl } = this.source;
+    const replacesNewest = newest !== undefined && !hasSnapshot(newest);
+    if (replacesNewest) await rm(newest.dir, { recursive: true, force: true });
+    const id = (newest?.id ?? 0) + (replacesNewest ? 0 : 1);
+    const dir = pathOf.timeline(this.#root, id, clusterId);
+    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await factsFile(dir).write({ min_lease_ttl: minLeaseTtl, eras: [], readings: [] });
+    await syncDirectory(this.#root);
+    return dir;
+  }
+
+  async #close(): Promise<void> {
+    const timeline = this.#timeline;
+    this.#timeline = undefined;
+    await timeline?.times.close();
+  }
+
+  #withTimeline(work: (timeline: OpenTimeline) => Promise<void>): void {
+    this.#enqueue(async () => {
+      if (this.#timeline !== undefined) await work(this.#timeline);
+    });
+  }
+
+  #enqueue(work: () => Promise<void>): void {
+    this.#queue = this.#queue.then(work).catch(async (error: unknown) => {
+      this.#onFailed(error);
+      await this.#close().catch(this.#onFailed);
+    });
+  }
+}
+
+/**
+ * Counts the log's segments up to the timeline's last one; 0 if the log no longer has it, or if the
+ * timeline cannot be read. A shared file proves that both hold the same history, which indexes and
+ * cluster IDs do not: a restored source reuses them.
+ */
+async function countShared(
+  timeline: TimelineFolder,
+  segments: readonly Segment[],
+): Promise<number> {
+  const last = timeline.segments.at(-1);
+  const position = segments.findIndex(({ number }) => number === last?.number);
+  const segment = segments[position];
+  if (last === undefined || segment === undefined) return 0;
+  const inodeOf = async (path: string): Promise<bigint> => (await stat(path, { bigint: true })).ino;
+  if ((await inodeOf(last.path)) !== (await inodeOf(segment.path))) return 0;
+  const [facts] = await Promise.allSettled([factsFile(timeline.dir).read()]);
+  return facts.status === 'fulfilled' && facts.value !== undefined ? position + 1 : 0;
+}
+
+async function linkSegments(segments: readonly Segment[], dir: string): Promise<void> {
+  for (const { path, number, base } of segments)
+    await link(path, pathOf.segment(dir, number, base.index));
+  await syncDirectory(dir);
+}
+
+/** Only entry 1 shows that the cluster began without data: a restored one sends a snapshot. */
+async function addEmptyBase(timeline: OpenTimeline): Promise<void> {
+  const { index, timeMs } = timeline.times.last;
+  if (!timeline.awaitsFirstEntry || index === 0) return;
+  timeline.awaitsFirstEntry = false;
+  await writeFile(pathOf.base(timeline.dir, { index: 0, revision: 1, timeMs }), '', {
+    mode: 0o600,
+  });
+}

@@ -1,0 +1,209 @@
+import { mkdir, rm } from 'node:fs/promises';
+import type { ErrorLog } from '../../base/errors/error-log.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
+import { freeBytes } from '../../base/util/files.ts';
+import { repeat } from '../../base/util/pause.ts';
+import { formatBytes } from '../../base/util/units.ts';
+import { listTimelines, pathOf, type TimelineFolder } from '../store/layout.ts';
+import {
+  filesUpTo,
+  type Limits,
+  nextRemoval,
+  type Removal,
+  reserveBytes,
+  sizeOf,
+  type Usage,
+} from '../store/retention.ts';
+import { factsFile, withObservation } from '../store/source-facts.ts';
+import { BaseMaker } from './base-maker.ts';
+import { LogTap, type RecordedLog } from './log-tap.ts';
+import { type HistoryStatus, windowsOf } from './status.ts';
+
+const MAINTENANCE_MS = 1_000;
+/** A retry may cost the source a snapshot. */
+const BACKOFF = { firstMs: 5_000, maxMs: 30 * 60_000 };
+
+export interface RecorderOptions extends Limits {
+  readonly root: string;
+  readonly logger: Logger;
+  readonly errors: Pick<ErrorLog, 'report'>;
+}
+
+/**
+ * Keeps the history of one process, across its roles and directions. Once a second it lists the
+ * files, deletes what retention.ts says, and starts the work that is due. It reports its failures
+ * and retries, and never throws them at replication.
+ */
+export class HistoryRecorder {
+  readonly #options: RecorderOptions;
+  readonly #bases: BaseMaker;
+  #tap: LogTap | undefined;
+  #usage: Usage | undefined;
+  #failure: string | undefined;
+  #failures = 0;
+  #retryAtMs = 0;
+  /** Why a part was given up early, and until when it would have been kept. */
+  #shortened = { text: '', untilMs: 0 };
+
+  constructor(options: RecorderOptions) {
+    this.#options = options;
+    this.#bases = new BaseMaker(options, this.#fail);
+  }
+
+  /** undefined until the files have been listed, or that has failed. */
+  get status(): HistoryStatus | undefined {
+    if (this.#usage === undefined && this.#failure === undefined) return undefined;
+    const { text, untilMs } = this.#shortened;
+    return {
+      retention_seconds: this.#options.retentionMs / 1_000,
+      bytes: this.#usage?.bytes ?? 0,
+      limit_bytes: this.#options.maxBytes,
+      windows: windowsOf(this.#usage?.timelines ?? []),
+      problem: this.#failure ?? (Date.now() < untilMs ? text : undefined),
+    };
+  }
+
+  /** Maintains the history until the result is disposed of. The data directory must be locked. */
+  start(): AsyncDisposable {
+    const stop = new AbortController();
+    const maintain = (): Promise<void> =>
+      this.#maintain().catch((error: unknown) => {
+        // Without maintenance, the links would fill the disk.
+        this.#tap?.stop();
+        if (this.#mayRetry) this.#fail(error);
+      });
+    const running = repeat(maintain, MAINTENANCE_MS, stop.signal);
+    return {
+      [Symbol.asyncDispose]: async () => {
+        stop.abort();
+        await running;
+        await this.#bases.cancel();
+      },
+    };
+  }
+
+  /** Records a log until it is closed. The previous log must have been closed. */
+  record(source: RecordedLog): void {
+    this.#tap = new LogTap(this.#options.root, source, this.#fail);
+    this.#tap.start();
+  }
+
+  /**
+   * Call this after each message from the source, or from the active instance.
+   *
+   * @param msSinceCaughtUp undefined unless the log has all that the source had at some time
+   */
+  noteContact(msSinceCaughtUp: number | undefined): void {
+    this.#tap?.onContact(msSinceCaughtUp);
+  }
+
+  get #mayRetry(): boolean {
+    return performance.now() >= this.#retryAtMs;
+  }
+
+  async #maintain(): Promise<void> {
+    const { root } = this.#options;
+    await mkdir(root, { recursive: true, mode: 0o700 });
+    if (!this.#bases.isBusy) await rm(pathOf.work(root), { recursive: true, force: true });
+    const tap = this.#tap?.isClosed === false ? this.#tap : undefined;
+    await tap?.idle();
+    // The list of files may be outdated if the timeline changes or a base is finished meanwhile.
+    const [dir, wasBusy] = [tap?.dir, this.#bases.isBusy];
+    const usage = await this.#prune();
+    if (tap === undefined || tap.dir !== dir) return;
+    const current = usage.timelines.find(each => each.dir === dir);
+    if (current === undefined) {
+      if (this.#mayRetry && usage.freeBytes >= reserveBytes(0)) tap.start();
+      return;
+    }
+    await storeFacts(current, tap);
+    if (wasBusy || !this.#mayRetry) return;
+    this.#bases.startDueWork(usage, current, tap);
+    if (!this.#bases.isBusy && current.bases.length > 0) this.#failure = undefined;
+  }
+
+  async #prune(): Promise<Usage> {
+    for (;;) {
+      const usage = await this.#measure();
+      const unused = usage.timelines.flatMap(each => filesUpTo(each, this.#firstIndexOf(each)));
+      for (const { path } of unused) await rm(path, { force: true });
+      if (unused.length > 0) continue;
+      this.#usage = usage;
+      const removal = nextRemoval(usage, this.#options);
+      if (removal === undefined) return usage;
+      await this.#remove(removal, usage);
+    }
+  }
+
+  async #measure(): Promise<Usage> {
+    const { root } = this.#options;
+    const timelines = await listTimelines(root);
+    const files = timelines.flatMap(({ bases, received, segments, times }) => [
+      ...bases,
+      ...received,
+      ...times,
+      ...segments.filter(({ isShared }) => !isShared),
+    ]);
+    return { timelines, bytes: sizeOf(files), freeBytes: await freeBytes(root), nowMs: Date.now() };
+  }
+
+  /** Returns the index after which a timeline's entries are of use. */
+  #firstIndexOf({ bases, received, segments }: TimelineFolder): number {
+    // A base that is yet to be downloaded will be newer than what the log has trimmed.
+    const inLog = this.#bases.isBusy ? undefined : segments.find(({ isShared }) => isShared);
+    const mayStartEmpty = segments[0]?.index === 0;
+    return (bases[0] ?? received[0] ?? (mayStartEmpty ? undefined : inLog))?.index ?? 0;
+  }
+
+  async #remove({ timeline, reason }: Removal, usage: Usage): Promise<void> {
+    const { maxBytes, retentionMs, errors } = this.#options;
+    const [oldest, next] = timeline.bases;
+    const isAll = next === undefined && usage.timelines.length === 1;
+    if (isAll) {
+      this.#tap?.stop();
+      await Promise.all([this.#tap?.idle(), this.#bases.cancel()]);
+    }
+    // Bases go first, so that a crash leaves none without its entries.
+    if (oldest !== undefined) await rm(oldest.path, { force: true });
+    if (next === undefined) await rm(timeline.dir, { recursive: true, force: true });
+    if (reason !== 'limit' && reason !== 'disk') return;
+
+    const cause =
+      reason === 'limit'
+        ? `it exceeded --log-max-size (${formatBytes(maxBytes)})`
+        : 'the disk of --data-dir is nearly full';
+    const text = `${isAll ? 'the whole' : 'the oldest part of the'} history was deleted, because ${cause}`;
+    this.#shortened = { text, untilMs: (next?.timeMs ?? timeline.endMs) + retentionMs };
+    errors.report(new SyncerError('HISTORY_SHORTENED', text));
+    if (isAll) this.#pause(text);
+  }
+
+  readonly #fail = (cause: unknown): void => {
+    const text = `could not keep the history: ${errorText(cause)}`;
+    this.#options.errors.report(new SyncerError('HISTORY_FAILED', text, {}, { cause }));
+    this.#pause(text);
+  };
+
+  #pause(reason: string): void {
+    const nowMs = performance.now();
+    this.#failure = reason;
+    this.#failures = nowMs > this.#retryAtMs + BACKOFF.maxMs ? 1 : this.#failures + 1;
+    this.#retryAtMs = nowMs + backoffMs(this.#failures, BACKOFF);
+  }
+}
+
+async function storeFacts({ dir, bases, lastIndex }: TimelineFolder, tap: LogTap): Promise<void> {
+  const file = factsFile(dir);
+  const facts = await file.read();
+  if (facts === undefined) throw new Error(`${file.path} is missing`);
+  const observation = {
+    firstIndex: bases[0]?.index ?? 0,
+    lastIndex,
+    // Entries that arrive late may be from before an upgrade.
+    versions: tap.isCurrent ? await tap.source.versions() : [],
+    readings: tap.source.settled.entries.readings,
+  };
+  await file.writeIfChanged(withObservation(facts, observation));
+}

@@ -1,0 +1,206 @@
+import { mkdtemp, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { applyInTurns } from '../../apply/apply-in-turns.ts';
+import { restrictToReading } from '../../apply/semantics.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { Applied, Change, KeyRecord } from '../../base/model/changes.ts';
+import { type Entry, EntryType } from '../../etcd/wire/types.ts';
+import { loadState } from '../../storage/snapshot/load-state.ts';
+import { MAX_REPLAY_BYTES, State } from '../../storage/state/state.ts';
+import type { Base } from '../store/layout.ts';
+import { readCarried, type Uncertainty } from './carried.ts';
+import { type EraProfile, profileAt } from './profiles.ts';
+import type { ReplayInput, Timeline } from './timeline.ts';
+import type { Workspace } from './workspace.ts';
+
+const MAX_LISTED_UNCERTAIN = 10;
+/** The memory that an entry occupies until the state is committed, besides its data. */
+const ENTRY_OVERHEAD_BYTES = 200;
+
+/** An entry and what it did. */
+export interface Replayed {
+  readonly entry: Entry;
+  readonly changes: readonly Change[];
+  /** The cluster's revision after the entry. */
+  readonly revision: number;
+  /** Why the outcome is uncertain; undefined if it is not. */
+  readonly doubt: string | undefined;
+  /** What the entry may have done instead. */
+  readonly alternatives: Applied['alternatives'];
+}
+
+/** Applies a timeline's entries to a temporary state, with the code that replication uses. */
+export class Replay implements AsyncDisposable {
+  readonly input: ReplayInput;
+  readonly state: State;
+  readonly #workspace: Workspace;
+  readonly #dir: string;
+  #uncertain: Uncertainty = { count: 0, entries: [] };
+  #baseRows = 0;
+  #peakKeys = 0;
+
+  private constructor(input: ReplayInput, state: State, workspace: Workspace, dir: string) {
+    this.input = input;
+    this.state = state;
+    this.#workspace = workspace;
+    this.#dir = dir;
+  }
+
+  static async open(timeline: Timeline, base: Base, workspace: Workspace): Promise<Replay> {
+    const input = await timeline.open(base);
+    let replay: Replay | undefined;
+    try {
+      const dir = await mkdtemp(join(workspace.dir, 'state-'));
+      replay = new Replay(input, await State.open(dir, timeline.clusterId, 'raft'), workspace, dir);
+      await replay.#load(base);
+      return replay;
+    } catch (error) {
+      await (replay ?? input)[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  /** Covers the entries that `state` has applied, including those before a rolled base. */
+  get uncertain(): Uncertainty {
+    return this.#uncertain;
+  }
+
+  /** The number of rows in the base's `key` bucket. */
+  get baseRows(): number {
+    return this.#baseRows;
+  }
+
+  /** About the largest number of keys that existed at once. */
+  get peakKeys(): number {
+    return this.#peakKeys;
+  }
+
+  /**
+   * Yields each entry while `state` still holds the data before it. A caller that stops the
+   * iteration leaves the state there.
+   */
+  async *entries(lastIndex = Number.POSITIVE_INFINITY): AsyncGenerator<Replayed> {
+    const { state, input } = this;
+    const remaining = Math.min(lastIndex, input.lastIndex) - state.resolved.index;
+    const progress = this.#workspace.begin('replaying', Math.max(0, remaining));
+    if (state.resolved.index >= lastIndex) return;
+    let profile = profileAt(input.facts, state.resolved.index + 1, state.membership);
+    let heldBytes = 0;
+    for await (const entries of input.entries) {
+      this.#workspace.signal.throwIfAborted();
+      for (const entry of entries) {
+        const { index, term } = entry;
+        if (index > profile.lastIndex || state.membership !== profile.membership)
+          profile = profileAt(input.facts, index, state.membership);
+        const result = applyInTurns(entry, state, profile);
+        const applied = result instanceof Promise ? await result : result;
+        const replayed = isAmbiguous(entry, applied)
+          ? await this.#settle(entry, applied, profile)
+          : this.#describe(entry, applied);
+        yield replayed;
+        state.advance({ index, term }, replayed.changes);
+        if (replayed.doubt !== undefined) this.#addUncertain(replayed, replayed.doubt);
+        if (index === lastIndex) return;
+        heldBytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
+      }
+      progress.done += entries.length;
+      if (Math.max(heldBytes, state.overlayBytes) < MAX_REPLAY_BYTES) continue;
+      heldBytes = 0;
+      await this.#commit();
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await using _input = this.input;
+    await this.state.close();
+    await rm(this.#dir, { recursive: true, force: true });
+  }
+
+  async #load({ index }: Base): Promise<void> {
+    const { snapshot } = this.input;
+    if (snapshot === undefined) return;
+    const workspace = this.#workspace;
+    await workspace.requireSpace(snapshot.meta.bytes);
+    this.#baseRows = (await snapshot.verify()).rows;
+    const progress = workspace.begin('loading', this.#baseRows);
+    const carried = await readCarried(snapshot);
+    const position = { index, term: snapshot.meta.term };
+    const store = await this.state.openGeneration(index);
+    const onProgress = (rows: number): void => {
+      progress.done = rows;
+    };
+    const { signal } = workspace;
+    try {
+      await loadState(snapshot, store, {
+        position,
+        membership: carried?.membership,
+        onProgress,
+        signal,
+      });
+    } catch (error) {
+      await this.state.closeGeneration(store);
+      throw error;
+    }
+    await this.state.switchTo(store, 0);
+    this.#peakKeys = this.state.keyCount;
+    if (carried === undefined) return;
+    this.state.advance(position, [{ kind: 'alarms', alarms: carried.alarms }]);
+    this.#uncertain = carried.uncertain;
+  }
+
+  async #commit(): Promise<void> {
+    await this.state.confirmResolved();
+    await this.#workspace.requireSpace(0);
+    this.#peakKeys = Math.max(this.#peakKeys, this.state.keyCount);
+  }
+
+  /** Takes the reading that replication took, so that the history agrees with the standby. */
+  async #settle(entry: Entry, applied: Applied, profile: EraProfile): Promise<Replayed> {
+    const { alternatives } = applied;
+    const settled = this.input.facts.readings.find(({ index }) => index === entry.index)?.reading;
+    const taken = settled
+      ? await applyInTurns(entry, this.state, restrictToReading(settled, profile))
+      : applied;
+    const reading = settled ?? alternatives?.[0]?.reading;
+    const doubt = `members may have applied it differently (assumed: etcd ${reading})`;
+    return { ...this.#describe(entry, taken), doubt, alternatives };
+  }
+
+  #describe(entry: Entry, { changes }: Applied): Replayed {
+    const { commit = entry.index } = this.input;
+    const isUnconfirmed = entry.index > commit && changes.length > 0;
+    return {
+      entry,
+      changes,
+      revision:
+        changes.findLast(change => change.kind === 'revision')?.revision ?? this.state.revision,
+      doubt: isUnconfirmed ? 'the WAL does not yet record it as committed' : undefined,
+      alternatives: undefined,
+    };
+  }
+
+  #addUncertain({ entry: { index }, revision }: Replayed, reason: string): void {
+    const { count, entries } = this.#uncertain;
+    const latest = [...entries, { index, revision, reason }].slice(-MAX_LISTED_UNCERTAIN);
+    this.#uncertain = { count: count + 1, entries: latest };
+  }
+}
+
+/** Membership changes can be ambiguous too, but no result of a replay contains the members. */
+function isAmbiguous({ type }: Entry, { outcome }: Applied): boolean {
+  return outcome.kind === 'ambiguous' && type === EntryType.Normal;
+}
+
+/** A write to one key. `record` is undefined for a delete. */
+export interface KeyWrite {
+  readonly key: ByteString;
+  readonly record?: KeyRecord;
+}
+
+/** Yields the writes among an entry's changes, in the order in which etcd stored them. */
+export function* writesOf(changes: readonly Change[]): Generator<KeyWrite> {
+  for (const change of changes) {
+    if (change.kind === 'put' || change.kind === 'delete') yield change;
+    else if (change.kind === 'delete-keys') for (const key of change.keys) yield { key };
+  }
+}

@@ -1,0 +1,35 @@
+import type { Entry } from '../../etcd/wire/types.ts';
+import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { Base } from '../store/layout.ts';
+import type { SourceFacts } from '../store/source-facts.ts';
+import type { TimeMarks } from '../store/time-marks.ts';
+
+/** The base of a cluster that has not applied any entry. */
+export const EMPTY_BASE: Base = { index: 0, revision: 1, timeMs: 0 };
+
+/** Consecutive entries of one cluster, with at least one base to apply them to. */
+export interface Timeline {
+  readonly id: number;
+  readonly clusterId: bigint;
+  /** The oldest of `bases`. */
+  readonly start: Base;
+  readonly bases: readonly Base[];
+  /** The last moment that the timeline covers; undefined if it has no times. */
+  readonly endMs: number | undefined;
+  /** Reads the time marks from a base on. */
+  marks(base: Base): Promise<TimeMarks>;
+  open(base: Base): Promise<ReplayInput>;
+}
+
+/** A base and the entries after it. The files are open, so retention cannot take them away. */
+export interface ReplayInput extends AsyncDisposable {
+  /** undefined for EMPTY_BASE. */
+  readonly snapshot: SnapshotFile | undefined;
+  readonly facts: SourceFacts;
+  readonly marks: TimeMarks;
+  /** For showing progress; 0 if unknown. */
+  readonly lastIndex: number;
+  /** If set, later entries may not have been committed. */
+  readonly commit?: number;
+  readonly entries: AsyncIterable<readonly Entry[]>;
+}

@@ -1,0 +1,76 @@
+import { rmSync } from 'node:fs';
+import { mkdtemp, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { diskSpaceShortage } from '../../base/util/files.ts';
+import { listTimelines, unlessMissing } from '../store/layout.ts';
+import { databaseBytes, reserveBytes } from '../store/retention.ts';
+
+export interface WorkspaceOptions {
+  readonly parent: string;
+  /** The folder of a history that a service may be maintaining. */
+  readonly historyRoot: string | undefined;
+  readonly signal?: AbortSignal;
+}
+
+export interface WorkProgress {
+  readonly step: 'loading' | 'replaying' | 'checking' | 'writing';
+  /** 0 if unknown. */
+  readonly total: number;
+  readonly startedMs: number;
+  done: number;
+}
+
+/** The temporary folder, progress and cancellation of one command. */
+export class Workspace implements Disposable {
+  readonly dir: string;
+  readonly signal: AbortSignal;
+  progress: WorkProgress | undefined;
+  readonly #historyRoot: string | undefined;
+
+  private constructor(dir: string, { historyRoot, signal }: WorkspaceOptions) {
+    this.dir = dir;
+    this.signal = signal ?? new AbortController().signal;
+    this.#historyRoot = historyRoot;
+    // The folder holds the source's data, and a closed pipe ends the process without unwinding.
+    process.once('exit', this.#remove);
+  }
+
+  static async create(options: WorkspaceOptions): Promise<Workspace> {
+    try {
+      return new Workspace(await mkdtemp(join(options.parent, 'etcd-syncer-replay-')), options);
+    } catch (cause) {
+      const text = `could not create a temporary folder: ${errorText(cause)}`;
+      throw new SyncerError('HISTORY_WORK_DIR', text, {}, { cause });
+    }
+  }
+
+  /** Begins the next step. The caller updates `done` in the result. */
+  begin(step: WorkProgress['step'], total: number): WorkProgress {
+    this.progress = { step, total, done: 0, startedMs: performance.now() };
+    return this.progress;
+  }
+
+  /**
+   * Throws HISTORY_WORK_DIR unless `bytes` more fit into `dir`. On the history's own disk they must
+   * also leave its reserve, or else the service would delete the history that is being read.
+   */
+  async requireSpace(bytes: number, dir = this.dir): Promise<void> {
+    const shortage = await diskSpaceShortage(dir, bytes + (await this.#reserveIn(dir)));
+    if (shortage !== undefined) throw new SyncerError('HISTORY_WORK_DIR', `${dir}: ${shortage}`);
+  }
+
+  [Symbol.dispose](): void {
+    process.off('exit', this.#remove);
+    this.#remove();
+  }
+
+  async #reserveIn(dir: string): Promise<number> {
+    const root = this.#historyRoot;
+    if (root === undefined) return 0;
+    const isSameDisk = (await unlessMissing(stat(root)))?.dev === (await stat(dir)).dev;
+    return isSameDisk ? reserveBytes(databaseBytes(await listTimelines(root))) : 0;
+  }
+
+  readonly #remove = (): void => rmSync(this.dir, { recursive: true, force: true });
+}

@@ -1,0 +1,124 @@
+import { dirname, join } from 'node:path';
+import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
+import { writeNewFile } from '../../storage/snapshot/new-file.ts';
+import { finishDatabase, leaseRow, uint64Row } from '../../storage/snapshot/new-database.ts';
+import { BucketName, encodeRevision } from '../../storage/snapshot/schema.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { appendTrailer } from '../../storage/snapshot/trailer.ts';
+import type { State } from '../../storage/state/state.ts';
+import { carriedRow, type Uncertainty } from '../replay/carried.ts';
+import { Replay } from '../replay/replay.ts';
+import { locate, outOfRange, type Target } from '../replay/target.ts';
+import type { Timeline } from '../replay/timeline.ts';
+import type { Workspace } from '../replay/workspace.ts';
+import type { TimeMark } from '../store/time-marks.ts';
+import { compactedRows } from './compaction.ts';
+import { writeNewRows } from './new-rows.ts';
+
+const BATCHES_PER_SPACE_CHECK = 32;
+
+export interface RestoreOptions {
+  readonly target: Target;
+  /** The file appears only once it is complete. */
+  readonly out: string;
+  readonly workspace: Workspace;
+  /** True if a later replay will start from the file. */
+  readonly isBase?: boolean;
+}
+
+export interface Restored {
+  readonly timeline: Timeline;
+  readonly index: number;
+  readonly revision: number;
+  /** When the last entry arrived, if that is known. */
+  readonly arrival: TimeMark | undefined;
+  /** Such as 3.5.0; empty if unknown. */
+  readonly clusterVersion: string;
+  readonly bytes: number;
+  readonly keys: number;
+  readonly leases: number;
+  readonly users: number;
+  readonly roles: number;
+  readonly uncertain: Uncertainty;
+}
+
+/**
+ * Writes the snapshot that `etcdctl snapshot save` would have taken at the target, without members
+ * and alarms. etcd keeps rows in the order of their revisions, so the new ones follow the base's.
+ */
+export async function restore(
+  timelines: readonly Timeline[],
+  { target, out, workspace, isBase = false }: RestoreOptions,
+): Promise<Restored> {
+  const { timeline, base, position } = await locate(timelines, target);
+  await using replay = await Replay.open(timeline, base, workspace);
+  const { state, input } = replay;
+  const newRowsPath = join(workspace.dir, 'new-rows.db');
+  const newRowCount = await writeNewRows(replay, position, newRowsPath);
+  const { revision, resolved, auth, alarms, membership } = state;
+  const reached = position.kind === 'index' ? resolved.index : revision;
+  if (reached < position.at && Number.isFinite(position.at))
+    throw outOfRange(timelines, position, { timeline, at: reached });
+  await state.confirmResolved();
+
+  await using newRows = await SnapshotFile.open(newRowsPath);
+  const rows = compactedRows({
+    files: input.snapshot === undefined ? [newRows] : [input.snapshot, newRows],
+    rows: replay.baseRows + newRowCount,
+    keys: replay.peakKeys,
+    revision: state.compactRevision,
+    workspace,
+  });
+  const { uncertain } = replay;
+  const leases = Array.from(state.leases(), ([id, { ttl }]) => leaseRow(id, ttl));
+  const carried = isBase ? [carriedRow({ alarms, membership, uncertain })] : [];
+  const bytes = await writeNewFile(
+    out,
+    async (handle, path) => {
+      const database = new DatabaseWriter(handle);
+      await database.bucket(BucketName.Key, whileSpaceLasts(rows, workspace, dirname(out)));
+      await database.bucket(BucketName.Lease, [leases]);
+      await database.bucket(BucketName.Meta, [metaRows(state), carried]);
+      await appendTrailer(path, handle, await finishDatabase(database, auth));
+      return (await handle.stat()).size;
+    },
+    async ({ written, publish }) => {
+      await publish();
+      return written;
+    },
+  );
+  return {
+    timeline,
+    index: resolved.index,
+    revision,
+    arrival: input.marks.arrivalOf(resolved.index),
+    clusterVersion: membership.clusterVersion,
+    bytes,
+    keys: state.keyCount,
+    leases: leases.length,
+    users: auth.users.size,
+    roles: auth.roles.size,
+    uncertain,
+  };
+}
+
+function metaRows({ resolved, compactRevision }: State): Element[] {
+  const compaction = compactRevision < 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev'];
+  return [
+    uint64Row('consistent_index', resolved.index),
+    ...compaction.map(name => elementOf(Buffer.from(name), encodeRevision(compactRevision))),
+  ];
+}
+
+async function* whileSpaceLasts<Batch>(
+  batches: AsyncIterable<Batch>,
+  workspace: Workspace,
+  dir: string,
+): AsyncGenerator<Batch> {
+  let count = 0;
+  for await (const batch of batches) {
+    if (count % BATCHES_PER_SPACE_CHECK === 0) await workspace.requireSpace(0, dir);
+    count += 1;
+    yield batch;
+  }
+}

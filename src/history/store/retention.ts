@@ -1,0 +1,87 @@
+import { filesAfter, type StoredFile, type TimelineFolder } from './layout.ts';
+
+/*
+ * Decides what the history keeps. A "part" is a base with the entries up to the next base. Giving
+ * up the oldest part only deletes files, so it works at once, and on a full disk.
+ */
+
+/** More than the free space at which the log considers its disk short (disk-share.ts). */
+const RESERVE_BYTES = 768 * 1024 ** 2;
+/** A part covers at most this share of the retention period, and of the size limit. */
+const PART_OF_PERIOD = 1 / 2;
+const PART_OF_LIMIT = 1 / 4;
+/** The only part may exceed the limit by this factor while its successor is being made. */
+const MAX_OVERRUN = 2;
+
+export interface Limits {
+  readonly retentionMs: number;
+  readonly maxBytes: number;
+}
+
+export interface Usage {
+  readonly timelines: readonly TimelineFolder[];
+  /** Without the segments that the log still needs, which the history keeps for free. */
+  readonly bytes: number;
+  readonly freeBytes: number;
+  readonly nowMs: number;
+}
+
+export interface Removal {
+  readonly timeline: TimelineFolder;
+  readonly reason: 'useless' | 'expired' | 'limit' | 'disk';
+}
+
+/** The free space that the history leaves to replication, which may need to load a snapshot. */
+export function reserveBytes(databaseBytes: number): number {
+  return RESERVE_BYTES + 2 * databaseBytes;
+}
+
+export function databaseBytes(timelines: readonly TimelineFolder[]): number {
+  return timelines.flatMap(({ bases, received }) => [...bases, ...received]).at(-1)?.bytes ?? 0;
+}
+
+export function sizeOf(files: readonly StoredFile[]): number {
+  return files.reduce((sum, { bytes }) => sum + bytes, 0);
+}
+
+export function hasSnapshot({ bases, received }: TimelineFolder): boolean {
+  return bases.length + received.length > 0;
+}
+
+/** Returns the timeline whose oldest part must go, if there is one. */
+export function nextRemoval(usage: Usage, { retentionMs, maxBytes }: Limits): Removal | undefined {
+  const { timelines, bytes, freeBytes, nowMs } = usage;
+  const useless = timelines.slice(0, -1).find(each => !hasSnapshot(each));
+  if (useless !== undefined) return { timeline: useless, reason: 'useless' };
+  const [timeline] = timelines;
+  if (timeline === undefined) return undefined;
+
+  // The newest part never expires: after the loss of the source, it is all that there is.
+  const isOnlyPart = timelines.length === 1 && timeline.bases.length <= 1;
+  const endMs = timeline.bases[1]?.timeMs ?? timeline.endMs;
+  if (!isOnlyPart && endMs < nowMs - retentionMs) return { timeline, reason: 'expired' };
+  const database = databaseBytes(timelines);
+  if (freeBytes < reserveBytes(database)) return { timeline, reason: 'disk' };
+  const mayOverrun = isOnlyPart && database <= maxBytes;
+  const limit = mayOverrun ? MAX_OVERRUN * maxBytes : maxBytes;
+  return bytes > limit ? { timeline, reason: 'limit' } : undefined;
+}
+
+/** Returns the segments and time files that hold nothing after entry `index`. */
+export function filesUpTo({ segments, times }: TimelineFolder, index: number): StoredFile[] {
+  return [segments, times].flatMap(files => files.slice(0, -filesAfter(files, index).length));
+}
+
+/** True if the timeline should begin a new part. */
+export function isBaseDue(
+  { bases, segments, lastIndex }: TimelineFolder,
+  nowMs: number,
+  { retentionMs, maxBytes }: Limits,
+): boolean {
+  const base = bases.at(-1);
+  if (base === undefined || lastIndex <= base.index) return false;
+  return (
+    nowMs - base.timeMs >= PART_OF_PERIOD * retentionMs ||
+    sizeOf(filesAfter(segments, base.index)) >= PART_OF_LIMIT * maxBytes
+  );
+}

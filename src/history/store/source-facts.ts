@@ -1,0 +1,52 @@
+import { join } from 'node:path';
+import { z } from 'zod';
+import { NATURAL } from '../../base/util/stored-json.ts';
+import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+
+const FORMAT = 1;
+
+const FACTS = z.object({
+  /** In seconds. */
+  min_lease_ttl: NATURAL,
+  /** The members' etcd versions, each with the last entry before they were seen. Oldest first. */
+  eras: z.array(z.object({ after: NATURAL, versions: z.array(z.string()) })),
+  /** The readings that replication chose for ambiguous entries. */
+  readings: z.array(z.object({ index: NATURAL, term: NATURAL, reading: z.string() })),
+});
+
+/** What decides an entry's result, besides the entry and the data before it. */
+export type SourceFacts = Readonly<z.infer<typeof FACTS>>;
+
+/** Its format number covers all files of the timeline in `dir`. */
+export function factsFile(dir: string): AtomicFile<SourceFacts> {
+  return new AtomicFile(join(dir, 'timeline.json'), {
+    parse: text => {
+      const stored = JSON.parse(text);
+      const facts = stored?.format === FORMAT ? FACTS.safeParse(stored).data : undefined;
+      if (facts === undefined) throw new Error(`it is not a timeline of format ${FORMAT}`);
+      return facts;
+    },
+    print: facts => `${JSON.stringify({ format: FORMAT, ...facts })}\n`,
+  });
+}
+
+export interface Observation {
+  /** The timeline's range of entries. */
+  readonly firstIndex: number;
+  readonly lastIndex: number;
+  /** Empty if unknown. */
+  readonly versions: readonly string[];
+  readonly readings: Readonly<SourceFacts['readings']>;
+}
+
+/** Adds what the data directory knows now, and forgets the readings of deleted entries. */
+export function withObservation(facts: SourceFacts, seen: Observation): SourceFacts {
+  const versions = [...seen.versions];
+  const isNewEra = versions.length > 0 && versions.join() !== facts.eras.at(-1)?.versions.join();
+  const readings = new Map([...facts.readings, ...seen.readings].map(each => [each.index, each]));
+  return {
+    ...facts,
+    eras: isNewEra ? [...facts.eras, { after: seen.lastIndex, versions }] : facts.eras,
+    readings: [...readings.values()].filter(({ index }) => index > seen.firstIndex),
+  };
+}

@@ -1,0 +1,196 @@
+import { constants } from 'node:fs';
+import { type FileHandle, open, readFile } from 'node:fs/promises';
+import { crc32 } from 'node:zlib';
+import { uint48At } from '../../base/model/bytes.ts';
+import { writeAll } from '../../base/util/files.ts';
+import { damaged } from './damaged.ts';
+
+/*
+ * Raft entries carry no time, so the history notes when they arrived. A file is a list of marks,
+ * with big-endian integers:
+ *
+ *   u48 index, u48 Unix time in milliseconds, u8 late, u32 CRC-32 of the rest
+ *
+ * The files are not fsynced. Each begins with a late mark, so that entries whose own marks were
+ * lost count as late.
+ */
+
+const FIELDS_BYTES = 13;
+const MARK_BYTES = FIELDS_BYTES + 4;
+
+/** At `timeMs`, the entries up to `index` were known to be committed. */
+export interface TimeMark {
+  readonly index: number;
+  readonly timeMs: number;
+  /** True if etcd-syncer was catching up, so that the source may have committed them much earlier. */
+  readonly isLate: boolean;
+}
+
+/** A period for which the source's position is unknown. Both ends are known. */
+export interface TimeGap {
+  /** undefined if the timeline begins with the gap. */
+  readonly fromMs: number | undefined;
+  readonly toMs: number;
+}
+
+/** The marks of a timeline. There can be millions, so they stay encoded. */
+export class TimeMarks {
+  readonly #bytes: Buffer;
+
+  constructor(bytes: Buffer = Buffer.alloc(0)) {
+    this.#bytes = bytes;
+  }
+
+  /** Throws HISTORY_DAMAGED. */
+  static async read(paths: readonly string[]): Promise<TimeMarks> {
+    const parts: Buffer[] = [];
+    for (const path of paths) parts.push(withoutTornTail(path, await readFile(path)));
+    return new TimeMarks(Buffer.concat(parts));
+  }
+
+  get last(): TimeMark | undefined {
+    return this.#at(this.#count - 1);
+  }
+
+  arrivalOf(index: number): TimeMark | undefined {
+    return this.#at(this.#search(mark => mark.index >= index));
+  }
+
+  /** Returns the last entry that had arrived at `timeMs`, or 0. */
+  indexAt(timeMs: number): number {
+    return this.#at(this.#search(mark => mark.timeMs > timeMs) - 1)?.index ?? 0;
+  }
+
+  /**
+   * Returns the gap that contains `timeMs`, if there is one. An outage during which the source
+   * committed nothing is no gap.
+   */
+  gapAt(timeMs: number): TimeGap | undefined {
+    const next = this.#search(mark => mark.timeMs > timeMs);
+    const previous = this.#at(next - 1);
+    if (previous?.timeMs === timeMs && !previous.isLate) return undefined;
+    let [start, end] = [next, next];
+    while (this.#at(end)?.isLate) end += 1;
+    const lastLate = this.#at(end - 1);
+    if (lastLate === undefined || lastLate.index === previous?.index) return undefined;
+    while (this.#at(start - 1)?.isLate) start -= 1;
+    return { fromMs: this.#at(start - 1)?.timeMs, toMs: lastLate.timeMs };
+  }
+
+  get #count(): number {
+    return this.#bytes.length / MARK_BYTES;
+  }
+
+  #at(position: number): TimeMark | undefined {
+    if (position < 0 || position >= this.#count) return undefined;
+    return decodeMark(this.#bytes, position * MARK_BYTES);
+  }
+
+  /** Finds the first mark that satisfies `holds`, which all later ones must too. */
+  #search(holds: (mark: TimeMark) => boolean): number {
+    let [low, high] = [0, this.#count];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (holds(decodeMark(this.#bytes, middle * MARK_BYTES))) high = middle;
+      else low = middle + 1;
+    }
+    return low;
+  }
+}
+
+/** Appends marks to a file. */
+export class TimeMarkWriter {
+  readonly #file: FileHandle;
+  #offset: number;
+  #last: TimeMark;
+  /** True if the last mark only says that nothing has arrived. The next of its kind replaces it. */
+  #isIdle = false;
+
+  private constructor(file: FileHandle, offset: number, last: TimeMark) {
+    this.#file = file;
+    this.#offset = offset;
+    this.#last = last;
+  }
+
+  /** Creates or continues a file for the entries after `index`. */
+  static async open(path: string, index: number, timeMs: number): Promise<TimeMarkWriter> {
+    const file = await open(path, constants.O_RDWR | constants.O_CREAT, 0o600);
+    try {
+      const first = { index, timeMs, isLate: true };
+      const writer = new TimeMarkWriter(file, validLength(await file.readFile()), first);
+      await file.truncate(writer.#offset);
+      await writer.append([first]);
+      return writer;
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
+  }
+
+  get last(): TimeMark {
+    return this.#last;
+  }
+
+  async append(marks: readonly TimeMark[]): Promise<void> {
+    for (const mark of marks.filter(({ index }) => index >= this.#last.index)) {
+      const isIdle = mark.index === this.#last.index && !mark.isLate;
+      if (isIdle && this.#isIdle) this.#offset -= MARK_BYTES;
+      // Searches need ascending times, even if the clock was set back.
+      this.#last = { ...mark, timeMs: Math.max(mark.timeMs, this.#last.timeMs) };
+      this.#isIdle = isIdle;
+      await writeAll(this.#file, [encodeMark(this.#last)], this.#offset);
+      this.#offset += MARK_BYTES;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#file.close();
+  }
+}
+
+/** Returns a file's last valid mark. A file without one is dated by its last change. */
+export async function readLastMark(path: string): Promise<TimeMark> {
+  await using file = await open(path, 'r');
+  const { size, mtimeMs } = await file.stat();
+  const bytes = Buffer.alloc(MARK_BYTES);
+  for (let at = size - (size % MARK_BYTES) - MARK_BYTES; at >= 0; at -= MARK_BYTES) {
+    await file.read(bytes, 0, MARK_BYTES, at);
+    if (isValid(bytes, 0)) return decodeMark(bytes, 0);
+  }
+  return { index: 0, timeMs: Math.floor(mtimeMs), isLate: true };
+}
+
+export function encodeMark({ index, timeMs, isLate }: TimeMark): Buffer {
+  const bytes = Buffer.allocUnsafe(MARK_BYTES);
+  bytes.writeUIntBE(index, 0, 6);
+  bytes.writeUIntBE(timeMs, 6, 6);
+  bytes.writeUInt8(Number(isLate), 12);
+  bytes.writeUInt32BE(crc32(bytes.subarray(0, FIELDS_BYTES)), FIELDS_BYTES);
+  return bytes;
+}
+
+function decodeMark(bytes: Buffer, at: number): TimeMark {
+  return {
+    index: uint48At(bytes, at),
+    timeMs: uint48At(bytes, at + 6),
+    isLate: bytes[at + 12] === 1,
+  };
+}
+
+function isValid(bytes: Buffer, at: number): boolean {
+  if (at + MARK_BYTES > bytes.length) return false;
+  return crc32(bytes.subarray(at, at + FIELDS_BYTES)) === bytes.readUInt32BE(at + FIELDS_BYTES);
+}
+
+function validLength(bytes: Buffer): number {
+  let length = 0;
+  while (isValid(bytes, length)) length += MARK_BYTES;
+  return length;
+}
+
+function withoutTornTail(path: string, bytes: Buffer): Buffer {
+  const length = validLength(bytes);
+  for (let at = length; at < bytes.length; at += MARK_BYTES)
+    if (isValid(bytes, at)) throw damaged(path, `checksum mismatch at byte ${length}`);
+  return bytes.subarray(0, length);
+}

@@ -1,0 +1,135 @@
+import { expect, test } from 'vitest';
+import { releasesForLongSuites } from '../kit/releases.ts';
+import { until } from '../kit/until.ts';
+import type { Fields } from '../oracle/client.ts';
+import { Dice } from '../oracle/dice.ts';
+import { clearAlarms, startPair } from '../oracle/end-to-end.ts';
+import { Generator } from '../oracle/generate.ts';
+import { PASSWORDS } from '../oracle/generate-auth.ts';
+import { OracleLoad, type Requests } from '../oracle/load.ts';
+import { startRestored, untilRecorded } from './commands.ts';
+
+const SEED = Number(process.env.HISTORY_SEED ?? 55);
+const RESTORES = 20;
+const ALL_KEYS = { key: Buffer.from('\0'), range_end: Buffer.from('\0') };
+/** A shorter lease could expire in a restored cluster before it has been read. */
+const LONG_TTL = 60;
+
+/** Leaves out the requests that could lock the test out. */
+function keepingRoot(generator: Generator): Requests {
+  return {
+    next() {
+      for (;;) {
+        const isSetup = generator.preparations > 0;
+        const operation = generator.next();
+        const isRisky =
+          operation.kind === 'auth-disable' || Object.values(operation.request).includes('root');
+        if (isSetup || !isRisky) return operation;
+      }
+    },
+  };
+}
+
+function rootOf(load: OracleLoad) {
+  const call = (method: string, request: Fields = {}) =>
+    load.callAsRoot(0, 'check', method, request);
+  const revisionOf = ({ header }: Fields): number => Number((header as Fields).revision);
+  const leases = async (): Promise<Map<unknown, number>> => {
+    const ttls = new Map<unknown, number>();
+    for (const { ID } of (await call('Lease/LeaseLeases')).leases as Fields[])
+      ttls.set(ID, Number((await call('Lease/LeaseTimeToLive', { ID })).grantedTTL));
+    return ttls;
+  };
+  return {
+    put: async () => revisionOf(await call('KV/Put', { key: Buffer.from('marker') })),
+    async revokeShortLeases(): Promise<boolean> {
+      for (const [ID, ttl] of await leases())
+        if (ttl < LONG_TTL) await call('Lease/LeaseRevoke', { ID });
+      return true;
+    },
+    async read() {
+      const range = await call('KV/Range', ALL_KEYS);
+      const { hash, compact_revision } = await call('Maintenance/HashKV');
+      const auth = new Map<string, unknown>();
+      for (const name of (await call('Auth/UserList')).users as string[])
+        auth.set(`user ${name}`, (await call('Auth/UserGet', { name })).roles);
+      for (const role of (await call('Auth/RoleList')).roles as string[])
+        auth.set(`role ${role}`, (await call('Auth/RoleGet', { role })).perm);
+      const keys = (range.kvs as Fields[]).map(each => JSON.stringify(each));
+      return {
+        revision: revisionOf(range),
+        keys,
+        hash,
+        compact_revision,
+        leases: await leases(),
+        auth,
+      };
+    },
+  };
+}
+
+test.each(await releasesForLongSuites(1))(
+  'on $version, restores after a random load equal the source at their revisions',
+  async programs => {
+    await using pair = await startPair(programs, programs);
+    const { source, syncer } = pair;
+    const [member] = source.members;
+    const restart = async (retention: string): Promise<void> => {
+      await syncer.kill('SIGKILL');
+      const peers = ['--source-endpoints=', `--source-peers=${member?.peerUrl}`];
+      syncer.start([...peers, `--history-retention=${retention}`]);
+    };
+    await restart('2s');
+    await untilRecorded(syncer);
+    const generator = new Generator({ seed: SEED, line: programs.line, memberIds: [] });
+    const load = new OracleLoad(keepingRoot(generator), source.endpoints, SEED, 8);
+    using _load = { [Symbol.dispose]: () => load.close() };
+    const root = rootOf(load);
+    await load.run(generator.preparations, 1);
+
+    // All restores from the data directory start at a base that was rolled forward twice.
+    for (let roll = 0; roll < 2; roll += 1) {
+      await load.run(250);
+      await clearAlarms(load, []);
+      const revision = await root.put();
+      await syncer.until(
+        ({ history }) => (history?.windows[0]?.from_revision ?? 0) >= revision,
+        180_000,
+      );
+    }
+    const dice = new Dice(SEED);
+    const samples = [];
+    while (samples.length < RESTORES) {
+      const isKilled = samples.length % 7 === 0;
+      await Promise.all([load.run(1 + dice.roll(100)), isKilled && restart('1h')]);
+      await clearAlarms(load, []);
+      await until(root.revokeShortLeases, 'the end of the short leases');
+      // etcd answers for the revision of a compaction from a cache.
+      await root.put();
+      const sample = await root.read();
+      if ((await root.put()) === sample.revision + 1) samples.push(sample);
+    }
+    await syncer.caughtUp();
+    await untilRecorded(syncer);
+    expect(new Set(samples.map(each => each.compact_revision)).size).toBeGreaterThan(1);
+
+    const fromWal = [`--from-wal=${member?.dataDir}`, `--etcd-version=${programs.version}`];
+    const restores = [
+      ...samples.map(sample => ({ sample, input: [`--data-dir=${syncer.dataDir}`] })),
+      { sample: dice.pick(samples), input: fromWal },
+    ];
+    for (const { sample, input } of restores) {
+      const args = [...input, `--revision=${sample.revision}`];
+      const ctlFlags = [`--user=root:${PASSWORDS[0]}`];
+      await using restored = await startRestored(programs, args, { ctlFlags });
+      const client = new OracleLoad(generator, restored.endpoints, SEED, 1);
+      expect(
+        await rootOf(client)
+          .read()
+          .finally(() => client.close()),
+        `${args}`,
+      ).toEqual(sample);
+    }
+  },
+  600_000,
+);
