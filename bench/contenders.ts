@@ -67,15 +67,17 @@ export function variantsOf(
   }));
 }
 
+/** @param args further flags for etcd-syncer */
 function startMirrorMode(
   options: ScenarioOptions,
   source: EtcdCluster,
   proxies: Proxies = {},
+  args: readonly string[] = [],
 ): Promise<SyncerReplica> {
   return withDestination(options, source, proxies, async urls => {
     const syncer = await Syncer.create([`--dest-endpoints=${urls.join()}`], options.build);
     await addLearner(source, through(proxies.peer, syncer.peerUrl));
-    return runSyncer(syncer, sourceArgs(source, syncer, proxies));
+    return runSyncer(syncer, [...sourceArgs(source, syncer, proxies), ...args]);
   });
 }
 

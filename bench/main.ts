@@ -14,6 +14,7 @@ import { clientLatency } from './scenarios/client-latency.ts';
 import { endurance } from './scenarios/endurance.ts';
 import { failover } from './scenarios/failover.ts';
 import { growth } from './scenarios/growth.ts';
+import { history } from './scenarios/history.ts';
 import { kubernetes } from './scenarios/kubernetes.ts';
 import { micro } from './scenarios/micro.ts';
 import { mixed } from './scenarios/mixed.ts';
@@ -38,6 +39,7 @@ const SCENARIOS: readonly Scenario[] = [
   clientLatency,
   replicaSeeding,
   failover,
+  history,
   endurance,
   sourceLoad,
   wan,

@@ -4,7 +4,7 @@ import type { Contender, Proxies } from './contenders.ts';
 import { Meter, nowMs } from './measure.ts';
 import { PipelinedCalls } from './pipelined-calls.ts';
 import { benchValue, forEachNumber, RawClient } from './raw-client.ts';
-import { meterOf, newMarker, untilReplicated } from './replica.ts';
+import { meterOf, newMarker, type Replica, untilReplicated } from './replica.ts';
 import { finite } from './report.ts';
 import { countWork } from './syncer-metrics.ts';
 import type { Figures, ScenarioOptions } from './types.ts';
@@ -19,12 +19,15 @@ export const CATCH_UP_FIGURES = ['rate_per_s', 'entry_us', 'start_s'];
 /**
  * Freezes a replicating process while the backlog is written to the source, and measures from
  * SIGCONT until the last write can be read at the copy.
+ *
+ * @param afterwards measures more while the process is still running
  */
 export async function measureCatchUp(
   options: ScenarioOptions,
   contender: Contender,
   backlog: Backlog,
   proxies: Proxies = {},
+  afterwards?: (replica: Replica, catchUp: Figures) => Promise<Figures>,
 ): Promise<Figures> {
   await using source = await startSource(options, WHOLE_LOG, proxies.sourcePeers);
   await using replica = await contender.start(options, source, proxies);
@@ -52,7 +55,7 @@ export async function measureCatchUp(
   });
   const work = await readWork();
   await replica.expectEqual();
-  return { ...figures, start_s, ...work };
+  return { ...figures, start_s, ...work, ...(await afterwards?.(replica, figures)) };
 }
 
 /**

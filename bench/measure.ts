@@ -22,9 +22,18 @@ export function cpuSeconds(pid: number): number {
 
 /** Peak resident memory of a process, in bytes. Throws ProcessGone if it has exited. */
 export function peakRssBytes(pid: number): number {
-  const line = /^VmHWM:\s+(\d+) kB$/m.exec(readProcFile(pid, 'status'));
+  return memoryBytes(pid, 'VmHWM');
+}
+
+/** Current resident memory without mapped files, in bytes. Throws ProcessGone. */
+export function anonymousBytes(pid: number): number {
+  return memoryBytes(pid, 'RssAnon');
+}
+
+function memoryBytes(pid: number, field: string): number {
+  const line = new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(readProcFile(pid, 'status'));
   // A zombie process has no memory statistics.
-  if (line === null) throw new ProcessGone(`process ${pid} has no VmHWM`);
+  if (line === null) throw new ProcessGone(`process ${pid} has no ${field}`);
   return Number(line[1]) * 1024;
 }
 
