@@ -14,8 +14,8 @@ import type { ReplayInput, Timeline } from './timeline.ts';
 import type { Workspace } from './workspace.ts';
 
 const MAX_LISTED_UNCERTAIN = 10;
-/** The memory that an entry occupies until the state is committed, besides its data. */
-const ENTRY_OVERHEAD_BYTES = 200;
+/** The state writes a much larger commit twice, through its redo records. */
+const CHANGES_PER_COMMIT = 10_000;
 
 /** An entry and what it did. */
 export interface Replayed {
@@ -85,7 +85,7 @@ export class Replay implements AsyncDisposable {
     const progress = this.#workspace.begin('replaying', Math.max(0, remaining));
     if (state.resolved.index >= lastIndex) return;
     let profile = profileAt(input.facts, state.resolved.index + 1, state.membership);
-    let heldBytes = 0;
+    let held = { changes: 0, bytes: 0 };
     for await (const entries of input.entries) {
       this.#workspace.signal.throwIfAborted();
       for (const entry of entries) {
@@ -101,11 +101,13 @@ export class Replay implements AsyncDisposable {
         state.advance({ index, term }, replayed.changes);
         if (replayed.doubt !== undefined) this.#addUncertain(replayed, replayed.doubt);
         if (index === lastIndex) return;
-        heldBytes += entry.data.length + ENTRY_OVERHEAD_BYTES;
+        held.changes += Math.max(1, replayed.changes.length);
+        held.bytes += entry.data.length;
       }
       progress.done += entries.length;
-      if (Math.max(heldBytes, state.overlayBytes) < MAX_REPLAY_BYTES) continue;
-      heldBytes = 0;
+      const bytes = Math.max(held.bytes, state.overlayBytes);
+      if (held.changes < CHANGES_PER_COMMIT && bytes < MAX_REPLAY_BYTES) continue;
+      held = { changes: 0, bytes: 0 };
       await this.#commit();
     }
   }
@@ -150,7 +152,7 @@ export class Replay implements AsyncDisposable {
 
   async #commit(): Promise<void> {
     await this.state.confirmResolved();
-    await this.#workspace.requireSpace(0);
+    await this.#workspace.keepSpace();
     this.#peakKeys = Math.max(this.#peakKeys, this.state.keyCount);
   }
 

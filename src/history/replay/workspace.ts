@@ -6,6 +6,9 @@ import { diskSpaceShortage } from '../../base/util/files.ts';
 import { listTimelines, unlessMissing } from '../store/layout.ts';
 import { databaseBytes, reserveBytes } from '../store/retention.ts';
 
+/** Too short for a replay to use up the margin of `diskSpaceShortage`. */
+const SPACE_CHECK_MS = 200;
+
 export interface WorkspaceOptions {
   readonly parent: string;
   /** The folder of a history that a service may be maintaining. */
@@ -27,6 +30,7 @@ export class Workspace implements Disposable {
   readonly signal: AbortSignal;
   progress: WorkProgress | undefined;
   readonly #historyRoot: string | undefined;
+  #nextCheckMs = 0;
 
   private constructor(dir: string, { historyRoot, signal }: WorkspaceOptions) {
     this.dir = dir;
@@ -58,6 +62,13 @@ export class Workspace implements Disposable {
   async requireSpace(bytes: number, dir = this.dir): Promise<void> {
     const shortage = await diskSpaceShortage(dir, bytes + (await this.#reserveIn(dir)));
     if (shortage !== undefined) throw new SyncerError('HISTORY_WORK_DIR', `${dir}: ${shortage}`);
+  }
+
+  /** Like `requireSpace`, for a loop that writes. It checks only now and then. */
+  async keepSpace(dir = this.dir): Promise<void> {
+    if (performance.now() < this.#nextCheckMs) return;
+    this.#nextCheckMs = performance.now() + SPACE_CHECK_MS;
+    await this.requireSpace(0, dir);
   }
 
   [Symbol.dispose](): void {

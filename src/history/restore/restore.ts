@@ -15,8 +15,6 @@ import type { TimeMark } from '../store/time-marks.ts';
 import { compactedRows } from './compaction.ts';
 import { writeNewRows } from './new-rows.ts';
 
-const BATCHES_PER_SPACE_CHECK = 32;
-
 export interface RestoreOptions {
   readonly target: Target;
   /** The file appears only once it is complete. */
@@ -115,10 +113,8 @@ async function* whileSpaceLasts<Batch>(
   workspace: Workspace,
   dir: string,
 ): AsyncGenerator<Batch> {
-  let count = 0;
   for await (const batch of batches) {
-    if (count % BATCHES_PER_SPACE_CHECK === 0) await workspace.requireSpace(0, dir);
-    count += 1;
+    await workspace.keepSpace(dir);
     yield batch;
   }
 }

@@ -57,7 +57,7 @@ export function nextRemoval(usage: Usage, { retentionMs, maxBytes }: Limits): Re
   if (timeline === undefined) return undefined;
 
   // The newest part never expires: after the loss of the source, it is all that there is.
-  const isOnlyPart = timelines.length === 1 && timeline.bases.length <= 1;
+  const isOnlyPart = timelines.flatMap(({ bases }) => bases).length <= 1;
   const endMs = timeline.bases[1]?.timeMs ?? timeline.endMs;
   if (!isOnlyPart && endMs < nowMs - retentionMs) return { timeline, reason: 'expired' };
   const database = databaseBytes(timelines);
