@@ -1,0 +1,162 @@
+import {
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { expect, test } from 'vitest';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import { Workspace } from '../../src/history/replay/workspace.ts';
+import { compactedRows } from '../../src/history/restore/compaction.ts';
+import { pathOf, type TimelineFolder } from '../../src/history/store/layout.ts';
+import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
+import { ambiguousPut } from '../kit/ambiguous.ts';
+import { compact, del, put, Recording } from './recording.ts';
+
+const LATEST = { kind: 'revision', at: Number.POSITIVE_INFINITY } as const;
+
+async function rowsOf({ out }: { out: string }): Promise<string[]> {
+  await using snapshot = await SnapshotFile.open(out);
+  const found: string[] = [];
+  for await (const rows of snapshot.rows())
+    for (const { revision, key, record } of rows)
+      found.push(`${revision}${record ? '+' : '-'}${key}`);
+  return found;
+}
+
+async function addBase(recording: Recording, index: number): Promise<void> {
+  const { out, revision } = await recording.restore({ kind: 'index', at: index }, true);
+  renameSync(
+    out,
+    pathOf.base((await recording.folder()).dir, { index, revision, timeMs: Date.now() }),
+  );
+}
+
+test('entries that were replaced or never committed are not history', async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a'), put('b'), put('lost'), put('lost')], { commit: 1 });
+  await recording.append([put('lost')], { commit: 1 });
+  await recording.append([put('c'), put('pending')], { after: 2, term: 2, commit: 3 });
+  await recording.close();
+  expect(await recording.list()).toEqual(['2 a', '3 b', '4 c']);
+});
+
+test('a timeline survives trimming and restarts, but not a new log with the same indexes', async () => {
+  await using recording = new Recording();
+  for (const keys of ['ab', 'cd']) {
+    await recording.open();
+    for (const key of keys) await recording.append([put(key)]);
+    await recording.log.trim(recording.log.lastIndex);
+    await recording.close();
+  }
+  rmSync(recording.dataDir.log, { recursive: true });
+  await recording.open();
+  for (const key of 'xyz') await recording.append([put(key)]);
+  await recording.close();
+  expect((await recording.list()).join()).toBe('2 a,3 b,4 c,5 d,gap,2 x,3 y,4 z');
+  expect(await rowsOf(await recording.restore({ kind: 'revision', at: 2 }))).toEqual(['2+x']);
+  await expect(recording.restore({ kind: 'revision', at: 5 })).rejects.toThrow(
+    /after the end.*revision 4.*--timeline/,
+  );
+  expect(recording.failures).toEqual([]);
+});
+
+test('the log goes on if the history cannot be written', async () => {
+  await using recording = new Recording();
+  writeFileSync(recording.dataDir.timelines, 'not a folder');
+  await recording.open();
+  for (const key of 'ab') await recording.append([put(key)]);
+  await recording.log.trim(2);
+  expect(recording.log.base.index).toBe(1);
+  expect(recording.failures).toHaveLength(1);
+});
+
+test('a restore has the rows that etcd has, whichever base it starts from', async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a'), put('a'), put('b'), del('b'), put('c')]);
+  await recording.append([del('c'), put('a'), compact(7), put('d')]);
+  await recording.close();
+  const target = { kind: 'revision', at: 8 } as const;
+  expect(await rowsOf(await recording.restore(target))).toEqual(['3+a', '7-c', '8+a']);
+  await addBase(recording, 3);
+  expect(await rowsOf(await recording.restore(target))).toEqual(['3+a', '7-c', '8+a']);
+  expect(await recording.list({ onlyDeletes: true, revisions: { from: 5, to: 6 } })).toEqual([
+    '5 b',
+  ]);
+});
+
+test('a compaction in several passes keeps one row of each key', async () => {
+  await using recording = await new Recording().open();
+  await recording.append(Array.from({ length: 90 }, (_, i) => put(`key-${i % 30}`)));
+  await recording.close();
+  await using file = await SnapshotFile.open((await recording.restore(LATEST)).out);
+  using workspace = await Workspace.create({
+    parent: recording.dataDir.path,
+    historyRoot: undefined,
+  });
+  let kept = 0;
+  for await (const batch of compactedRows({
+    files: [file],
+    rows: 90,
+    keys: 2e6,
+    revision: 91,
+    workspace,
+  }))
+    kept += batch.length;
+  expect(kept).toBe(30);
+});
+
+test('an ambiguous entry is marked, also in results from a later base', async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a'), ambiguousPut('b' as ByteString, 0).data, put('c')]);
+  await recording.close();
+  expect(await recording.list()).toEqual(['2 a', '3 b?', '4 c']);
+  expect((await recording.restore({ kind: 'revision', at: 2 })).uncertain.count).toBe(0);
+  await addBase(recording, 3);
+  expect((await recording.restore(LATEST)).uncertain).toMatchObject({
+    count: 1,
+    entries: [{ index: 2 }],
+  });
+});
+
+function flip(at: number, path = ''): string {
+  const bytes = readFileSync(path);
+  bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
+  writeFileSync(path, bytes);
+  return path;
+}
+
+/** Each returns the file that the error must name. */
+const DAMAGE: Record<string, (folder: TimelineFolder) => string | undefined> = {
+  'a changed entry': ({ segments }) => flip(66, segments[2]?.path),
+  'a changed header': ({ segments }) => flip(0, segments[2]?.path),
+  'a changed base': ({ bases }) => flip(9_000, bases[1]?.path),
+  'a changed time mark': ({ times }) => flip(3, times[0]?.path),
+  'a missing segment': ({ segments }) => {
+    rmSync(segments[2]?.path ?? '');
+    return segments[3]?.path;
+  },
+  'a missing end': ({ segments }) => {
+    for (const { path } of segments.slice(3)) rmSync(path);
+    return segments[2]?.path;
+  },
+  'a base without its checksum': ({ bases: [, base] }) => {
+    truncateSync(base?.path ?? '', (base?.bytes ?? 0) - 32);
+    return base?.path;
+  },
+};
+
+test.each(Object.entries(DAMAGE))('%s is named, and leaves no result', async (_, damage) => {
+  await using recording = await new Recording().open();
+  for (const key of 'abcd') await recording.append([put(key)]);
+  await recording.close();
+  await addBase(recording, 1);
+  const file = damage(await recording.folder());
+  await expect(recording.restore(LATEST)).rejects.toMatchObject({
+    code: 'HISTORY_DAMAGED',
+    details: { file },
+  });
+  expect(readdirSync(recording.dataDir.path).join()).not.toMatch(/restored|replay/);
+});

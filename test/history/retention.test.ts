@@ -1,0 +1,60 @@
+import { expect, test } from 'vitest';
+import type { TimelineFolder } from '../../src/history/store/layout.ts';
+import {
+  filesUpTo,
+  isBaseDue,
+  nextRemoval,
+  reserveBytes,
+  type Usage,
+} from '../../src/history/store/retention.ts';
+
+const LIMITS = { retentionMs: 100, maxBytes: 1_000 };
+const file = (index: number) => ({ path: `${index}`, bytes: 100, isShared: false, index });
+
+/** Indexes, revisions and times are the same numbers. */
+function timeline(bases: readonly number[], end: number, segments = bases): TimelineFolder {
+  return {
+    id: end,
+    clusterId: 1n,
+    dir: '',
+    endMs: end,
+    lastIndex: end,
+    bases: bases.map(at => ({ ...file(at), revision: at, timeMs: at })),
+    segments: segments.map((at, number) => ({ ...file(at), number })),
+    received: [],
+    times: [],
+  };
+}
+
+test.each<[string, TimelineFolder[], Partial<Usage>, string | undefined]>([
+  ['the base from before the period stays', [timeline([0, 900], 1_000)], {}, undefined],
+  ['a part that ended before the period expires', [timeline([0, 899], 1_000)], {}, 'expired'],
+  ['so does an earlier timeline', [timeline([0], 10), timeline([990], 1_000)], {}, 'expired'],
+  ['the newest part never expires', [timeline([0], 10)], {}, undefined],
+  [
+    'nor does it while its successor has no base',
+    [timeline([0], 10), timeline([], 1_000)],
+    {},
+    undefined,
+  ],
+  ['an ended timeline needs a base', [timeline([], 990), timeline([995], 1_000)], {}, 'useless'],
+  ['the limit shortens the history', [timeline([950, 990], 1_000)], { bytes: 1_001 }, 'limit'],
+  ['the only part may overrun it', [timeline([950], 1_000)], { bytes: 2_000 }, undefined],
+  ['but not without end', [timeline([950], 1_000)], { bytes: 2_001 }, 'limit'],
+  ['replication gets the disk', [timeline([950], 1_000)], { freeBytes: reserveBytes(99) }, 'disk'],
+])('%s', (_, timelines, usage, reason) => {
+  const roomy = { timelines, bytes: 0, freeBytes: 2 ** 40, nowMs: 1_000 };
+  expect(nextRemoval({ ...roomy, ...usage }, LIMITS)?.reason).toBe(reason);
+});
+
+test('the segment that holds the entry after a base stays', () => {
+  const unused = (index: number) =>
+    filesUpTo(timeline([], 30, [0, 10, 20]), index).map(({ path }) => path);
+  expect([9, 10, 99].map(unused)).toEqual([[], ['0'], ['0', '10']]);
+});
+
+test('a base is due after half the period or a quarter of the limit, unless the source is idle', () => {
+  expect([49, 50].map(nowMs => isBaseDue(timeline([0], 9), nowMs, LIMITS))).toEqual([false, true]);
+  expect(isBaseDue(timeline([0], 9, [0, 3, 6]), 9, LIMITS)).toBe(true);
+  expect(isBaseDue(timeline([9], 9), 1_000, LIMITS)).toBe(false);
+});
