@@ -69,3 +69,11 @@ export class Program {
     await this.#exit;
   }
 }
+
+/** Runs a command to its end, and returns its standard output. Throws unless it exits with 0. */
+export async function outputOf(args: readonly string[]): Promise<string> {
+  await using program = new Program(args);
+  const code = await program.exited();
+  if (code === 0) return program.stdout;
+  throw new Error(`${args[0]} exited with ${code}: ${program.stdout}${program.stderr}`);
+}

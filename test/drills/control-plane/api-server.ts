@@ -71,7 +71,11 @@ export class ApiServer implements AsyncDisposable {
   }
 
   /** Sends a request as the administrator, bypassing the load balancer. Throws unless the status is 2xx. */
-  async send(method: 'GET' | 'POST' | 'PATCH', path: string, body?: object): Promise<string> {
+  async send(
+    method: 'GET' | 'POST' | 'PATCH' | 'DELETE',
+    path: string,
+    body?: object,
+  ): Promise<string> {
     const { ca, cert, key } = this.#admin;
     const type = method === 'PATCH' ? 'application/merge-patch+json' : 'application/json';
     const options = {

@@ -20,7 +20,7 @@ export class ControllerManager implements AsyncDisposable {
       '--secure-port=0',
       '--leader-elect=true',
       '--use-service-account-credentials=true',
-      '--controllers=deployment,replicaset,serviceaccount,garbagecollector',
+      '--controllers=deployment,replicaset,serviceaccount,garbagecollector,namespace',
     ]);
   }
 

@@ -6,6 +6,7 @@ import type { Drill } from '../findings.ts';
 import { missingKubernetesTools } from '../kubernetes-clients.ts';
 import { prefixed, type Results } from './checks.ts';
 import { type ControlPlane, startControlPlane } from './control-plane.ts';
+import { deletedNamespace } from './deleted-namespace.ts';
 import { earlyFailover, lateFailover } from './failover.ts';
 import { buildClient } from './informer-client.ts';
 import { plannedMove } from './planned-move.ts';
@@ -21,6 +22,7 @@ interface Scenario {
 
 /** Each scenario gets a new control plane. */
 const SCENARIOS: readonly Scenario[] = [
+  { name: 'deleted namespace', run: deletedNamespace },
   { name: 'planned move', run: plannedMove },
   { name: 'early failover', run: earlyFailover, sourceElectionTimeoutMs: 10_000 },
   { name: 'late failover', run: lateFailover },
@@ -33,7 +35,8 @@ const controllerManager = findProgram('KUBE_CONTROLLER_MANAGER_BIN', ['kube-cont
 
 export const controlPlane: Drill = {
   name: 'control-plane',
-  about: 'replica mode under kube-apiserver and kube-controller-manager: promotion and failovers',
+  about:
+    'replica mode under kube-apiserver and kube-controller-manager: undo, promotion, failovers',
   ...drillOf(SCENARIOS),
 };
 

@@ -3,7 +3,7 @@ import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { cleanEnvironment, EtcdCluster } from '../../kit/cluster.ts';
 import { clientFlags, type EtcdPki, memberTls, pairTls } from '../../kit/etcd-pki.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
-import { Program } from '../../kit/program.ts';
+import { outputOf, Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { runCommand } from '../../kit/run-command.ts';
 import { snapshotsSent, switchOver } from '../../kit/switchover.ts';
@@ -27,12 +27,14 @@ export interface Promotion {
 /** One etcd member at each site, and etcd-syncer at the standby's site, in replica mode with --forward-writes. */
 export class EtcdSites {
   readonly #pair: ReplicaPair;
+  readonly #source: Site;
   readonly #standby: Site;
   /** All connections between the source and etcd-syncer, in both directions. */
   readonly #links: Links;
 
-  private constructor(pair: ReplicaPair, standby: Site, links: Links) {
+  private constructor(pair: ReplicaPair, source: Site, standby: Site, links: Links) {
     this.#pair = pair;
+    this.#source = source;
     this.#standby = standby;
     this.#links = links;
   }
@@ -69,6 +71,7 @@ export class EtcdSites {
         syncerArgs: [
           ...tls.syncerArgs,
           '--forward-writes',
+          '--history-retention=24h',
           `--source-election-timeout=${sourceElectionTimeoutMs}ms`,
           `--initial-advertise-peer-urls=${httpsUrl(toSyncer)}`,
         ],
@@ -76,7 +79,7 @@ export class EtcdSites {
     );
     toSyncer.target = pair.syncer.peerUrl;
     toClientPort.target = cluster.endpoints.join();
-    return new EtcdSites(pair, standby, [toClientPort, toPeerPort, toSyncer]);
+    return new EtcdSites(pair, source, standby, [toClientPort, toPeerPort, toSyncer]);
   }
 
   get sourceUrl(): string {
@@ -107,6 +110,29 @@ export class EtcdSites {
     const exitCode = await program.exited();
     if (program.stdout === '') throw new Error(`promote printed no report: ${program.stderr}`);
     return { exitCode, status: JSON.parse(program.stdout) as PromotionStatus };
+  }
+
+  /** Discards all of the source's past revisions, and returns the current one. */
+  async compactSource(): Promise<number> {
+    const { source } = this.#pair;
+    const json = await source.etcdctl(['get', 'unused', '-w', 'json']);
+    const { revision } = (JSON.parse(json) as { header: { revision: number } }).header;
+    await source.etcdctl(['compact', '--physical', '--command-timeout=30s', String(revision)]);
+    return revision;
+  }
+
+  history(args: readonly string[]): Promise<string> {
+    return outputOf(['history', `--data-dir=${this.#pair.syncer.dataDir}`, ...args]);
+  }
+
+  undo(args: readonly string[]): Promise<string> {
+    return outputOf([
+      'undo',
+      `--data-dir=${this.#pair.syncer.dataDir}`,
+      `--endpoints=${this.sourceUrl}`,
+      ...clientFlags('source-', this.#source.pki.syncer),
+      ...args,
+    ]);
   }
 
   /** Swaps the roles of the two clusters. */

@@ -3,12 +3,22 @@ import type { ConfigMaps } from './informer-client.ts';
 
 export const NAMESPACE = 'drill';
 const CORE = `/api/v1/namespaces/${NAMESPACE}`;
-const APPS = `/apis/apps/v1/namespaces/${NAMESPACE}`;
+const WEB: App = { namespace: NAMESPACE, name: 'web' };
 const LEASE = '/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/kube-controller-manager';
 
-interface List<T = object> {
+/** A Deployment. Its ReplicaSet and Pods have its name as the label `app`. */
+export interface App {
+  readonly namespace: string;
+  readonly name: string;
+}
+
+export interface List<T = object> {
   readonly items: readonly (T & {
-    readonly metadata: { readonly name: string; readonly resourceVersion: string };
+    readonly metadata: {
+      readonly name: string;
+      readonly uid: string;
+      readonly resourceVersion: string;
+    };
   })[];
 }
 
@@ -21,26 +31,38 @@ export interface LeaderLease {
 /** Creates the namespace and a Deployment without replicas. Its Pods will stay pending, as there are no nodes. */
 export async function createWorkload(api: ApiServer): Promise<void> {
   await api.send('POST', '/api/v1/namespaces', { metadata: { name: NAMESPACE } });
-  const labels = { app: 'web' };
-  await api.send('POST', `${APPS}/deployments`, {
-    metadata: { name: 'web' },
+  await createDeployment(api, 0, WEB);
+}
+
+export async function createDeployment(api: ApiServer, replicas: number, app: App): Promise<void> {
+  const labels = { app: app.name };
+  await api.send('POST', `${appsPath(app)}/deployments`, {
+    metadata: { name: app.name },
     spec: {
-      replicas: 0,
+      replicas,
       selector: { matchLabels: labels },
       template: { metadata: { labels }, spec: { containers: [{ name: 'web', image: 'web' }] } },
     },
   });
 }
 
-export async function scale(api: ApiServer, replicas: number): Promise<void> {
-  await api.send('PATCH', `${APPS}/deployments/web`, { spec: { replicas } });
+export async function scale(api: ApiServer, replicas: number, app: App = WEB): Promise<void> {
+  await api.send('PATCH', `${appsPath(app)}/deployments/${app.name}`, { spec: { replicas } });
 }
 
 /** Lists what the controllers still have to reconcile before the Deployment has `replicas` Pods. */
-export async function unreconciled(api: ApiServer, replicas: number): Promise<string[]> {
-  const { status } = await api.get<{ status: { replicas?: number } }>(`${APPS}/deployments/web`);
-  const replicaSets = (await api.get<List>(`${APPS}/replicasets`)).items.length;
-  const pods = (await api.get<List>(`${CORE}/pods`)).items.length;
+export async function unreconciled(
+  api: ApiServer,
+  replicas: number,
+  app: App = WEB,
+): Promise<string[]> {
+  const count = async (path: string): Promise<number> =>
+    (await api.get<List>(`${path}?labelSelector=app=${app.name}`)).items.length;
+  const { status } = await api.get<{ status: { replicas?: number } }>(
+    `${appsPath(app)}/deployments/${app.name}`,
+  );
+  const replicaSets = await count(`${appsPath(app)}/replicasets`);
+  const pods = await count(`/api/v1/namespaces/${app.namespace}/pods`);
   return [
     ...(replicaSets === 1 ? [] : [`${replicaSets} ReplicaSets`]),
     ...(pods === replicas ? [] : [`${pods} Pods instead of ${replicas}`]),
@@ -61,4 +83,8 @@ export async function listConfigMaps(api: ApiServer): Promise<ConfigMaps> {
 
 export async function leaderLease(api: ApiServer): Promise<LeaderLease> {
   return (await api.get<{ spec: LeaderLease }>(LEASE)).spec;
+}
+
+function appsPath({ namespace }: App): string {
+  return `/apis/apps/v1/namespaces/${namespace}`;
 }
