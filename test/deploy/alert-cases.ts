@@ -27,6 +27,7 @@ export const HEALTHY: Series = {
   [series('process_start_time_seconds')]: '1x180',
   [series('etcd_syncer_source_connected')]: '1x180',
   [series('etcd_syncer_source_silent_seconds')]: '0.1x180',
+  [series('etcd_syncer_history_problem')]: '0x180',
   [series('etcd_syncer_lag_seconds')]: '0.01x180',
   [series('etcd_syncer_lag_entries')]: '0x180',
   [series('etcd_syncer_last_confirmed_timestamp_seconds')]: '0+60x180',
@@ -248,5 +249,9 @@ export const ALERT_CASES: readonly AlertCase[] = [
       // No check has succeeded since the process started.
       [series('etcd_syncer_check_last_success_timestamp_seconds')]: '0x180',
     },
+  },
+  {
+    alert: 'EtcdSyncerHistoryIncomplete',
+    change: { [series('etcd_syncer_history_problem')]: '1x180' },
   },
 ];

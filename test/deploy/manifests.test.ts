@@ -167,6 +167,11 @@ describe('systemd', () => {
     expect(unit).not.toMatch(/^MemoryDenyWriteExecute=yes/m);
   });
 
+  test('the sandbox lets the process that makes bases lower its priority', () => {
+    // It is in the denied group @resources, and the last line that covers a call decides.
+    expect(unit.match(/^SystemCallFilter=.*/gm)?.at(-1)).toBe('SystemCallFilter=setpriority');
+  });
+
   test("commands run by hand find the service's data directory", () => {
     const { dataDir } = loadConfig({ config: join(ROOT, 'deploy/systemd/config.yaml') }, {});
     expect(unit).toContain(`StateDirectory=${basename(dataDir.path)}\n`);

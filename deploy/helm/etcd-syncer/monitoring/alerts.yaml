@@ -356,3 +356,11 @@ groups:
         annotations:
           summary: No scheduled check has completed for {{ $value | humanizeDuration }}
           runbook: docs/runbooks.md#etcdsyncerchecksfail
+
+      - alert: EtcdSyncerHistoryIncomplete
+        expr: etcd_syncer_history_problem{job="etcd-syncer"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The history for undo and restore is failing, or shorter than its retention
+          runbook: docs/runbooks.md#etcdsyncerhistoryincomplete

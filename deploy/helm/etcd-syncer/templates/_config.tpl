@@ -2,7 +2,7 @@
 The program's configuration, and what the other templates derive from it.
 
 `helm upgrade --reuse-values` does not add the defaults of a newer chart. So sourceKind, mode, zookeeper, standby, switchover, tls.standbyPeer,
-maintenance, networkPolicy.enabled and networkPolicy.standbyMembers may be missing, and every template has to allow for that.
+maintenance, historyRetention, networkPolicy.enabled and networkPolicy.standbyMembers may be missing, and every template has to allow for that.
 */}}
 
 {{- define "sourceKind" -}}
@@ -70,6 +70,9 @@ http-server-ca-file: /tls/peer/ca.crt
 {{- end }}
 {{- if ne $kind "zookeeper" }}
 log-max-size: {{ div (mul .Values.storageGiB 1024 2) 5 }}MiB
+{{- end }}
+{{- with .Values.historyRetention }}
+history-retention: {{ quote . }}
 {{- end }}
 
 {{- if eq $kind "raft" }}
@@ -151,6 +154,7 @@ isReplicaMode: {{ or $isAdopted $isManual }}
 hasAdoptedStandby: {{ $isAdopted }}
 hasManualStandby: {{ $isManual }}
 hasLearner: {{ eq $kind "raft" }}
+keepsHistory: {{ get $config "history-retention" | toString | regexMatch "[1-9]" }}
 isHa: {{ include "isTrue" $config.ha }}
 sourceEndpoints: {{ include "items" (get $config "source-endpoints") }}
 clientEndpoints: {{ include "items" (get $config "source-client-endpoints") }}

@@ -163,7 +163,7 @@ spec:
               cpu: {{ .Values.cpu }}
               memory: {{ div .Values.memoryMiB 2 }}Mi
             limits:
-              memory: {{ .Values.memoryMiB }}Mi
+              memory: {{ add .Values.memoryMiB (ternary 512 0 $deployment.keepsHistory) }}Mi
           securityContext:
             allowPrivilegeEscalation: false
             readOnlyRootFilesystem: true

@@ -28,6 +28,10 @@
 {{- fail "source is required: set it to the client URLs of the source cluster" }}
 {{- end }}
 
+{{- if and $deployment.keepsHistory (not $deployment.hasLearner) }}
+{{- fail (printf "historyRetention needs sourceKind: raft, not %s, because the history consists of the source's raft log" $deployment.sourceKind) }}
+{{- end }}
+
 {{- if $deployment.isReplicaMode }}
 {{- if not $deployment.hasLearner }}
 {{- fail (printf "replica mode needs sourceKind: raft, not %s" $deployment.sourceKind) }}

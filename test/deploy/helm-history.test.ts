@@ -1,0 +1,32 @@
+import { describe, expect, test } from 'vitest';
+import { CLUSTERS } from './chart-values.ts';
+import { containerOf, HELM, render } from './helm.ts';
+import { loadPod, podOf } from './helm-pod.ts';
+
+describe.runIf(HELM !== undefined)('historyRetention', () => {
+  test.each([
+    ['plain', {}, 0, '1024Mi'],
+    ['plain', { historyRetention: 0 }, 0, '1024Mi'],
+    ['plain', { historyRetention: '24h' }, 86_400, '1536Mi'],
+    ['plain', { config: { 'history-retention': '1h30m' } }, 5_400, '1536Mi'],
+    ['adopted', { historyRetention: '7d' }, 604_800, '1536Mi'],
+  ] as const)('%s with %j keeps %i s, within %s', (kind, values, seconds, memory) => {
+    const all = render({ ...CLUSTERS[kind].values, ...values });
+    const pod = podOf(all);
+    expect(loadPod(pod).config.historyRetention).toBe(seconds);
+    expect(containerOf(all)).toMatchObject({ resources: { limits: { memory } } });
+    expect(pod.variables.NODE_OPTIONS).toBe('--max-old-space-size=640');
+  });
+
+  test.each(['watch', 'zookeeperQuorum'] as const)('is refused with %s', kind => {
+    expect(() => render({ ...CLUSTERS[kind].values, historyRetention: '24h' })).toThrow(
+      'historyRetention needs sourceKind: raft',
+    );
+  });
+
+  test.each(['a day', 24])('refuses the value %j', historyRetention => {
+    expect(() => render({ ...CLUSTERS.plain.values, historyRetention })).toThrow(
+      'historyRetention',
+    );
+  });
+});
