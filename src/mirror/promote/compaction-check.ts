@@ -22,7 +22,10 @@ import { MemberMetrics } from '../source/member-metrics.ts';
  * the revision, which ends with a compaction.
  */
 
-const TIMEOUT_MS = 2_000;
+/** Finding a port takes several requests in turn, and the clients of a leaderless member keep it busy. */
+const FIND_TIMEOUT_MS = 6_000;
+/** Counts from the first port that is found, so that a member that hangs delays the result little. */
+const READ_TIMEOUT_MS = 2_000;
 /** kube-apiserver's compactor keeps this key, outside its prefix. */
 const KUBERNETES_KEY = Buffer.from('compact_rev_key');
 const DEBUG_VARS = z.object({ cmdline: z.array(z.string()) });
@@ -34,24 +37,31 @@ interface Port {
   readonly connect: () => EtcdClient;
 }
 
-/** Returns what the members reveal within TIMEOUT_MS. Needs no leader, and never rejects. */
+/** Returns what the members reveal in time. Needs no leader, and never rejects. */
 export async function readCompactionFacts(
   ports: readonly Promise<Port>[],
   logger: Logger,
   until: AbortSignal,
 ): Promise<Omit<CompactionFacts, 'isReplicated'>> {
-  const signal = withTimeout(until, TIMEOUT_MS);
+  const startedMs = performance.now();
+  const first = orAborted(Promise.any(ports), withTimeout(until, FIND_TIMEOUT_MS));
+  await Promise.allSettled([first]);
+  const signal = withTimeout(until, READ_TIMEOUT_MS);
   const ask = (answer: Promise<boolean | undefined>): Promise<boolean | undefined> =>
     orAborted(answer, signal).catch((error: unknown) => {
       logger.debug({ reason: errorText(error) }, 'could not check how the standby is compacted');
       return undefined;
     });
-  const first = Promise.any(ports);
   const [isCompacted, hasKubernetes, ...flags] = await Promise.all([
     ask(first.then(readIsCompacted)),
     ask(first.then(port => readHasKubernetes(port, signal))),
     ...ports.map(each => ask(each.then(port => readAutoCompacts(port, signal)))),
   ]);
+  const ms = Math.round(performance.now() - startedMs);
+  logger.debug(
+    { compacted: isCompacted, kubernetes: hasKubernetes, ms },
+    'checked how the standby is compacted',
+  );
   return { isCompacted, hasKubernetes, autoCompacts: flags.filter(flag => flag !== undefined) };
 }
 
