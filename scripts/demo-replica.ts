@@ -1,6 +1,6 @@
 // Demonstrates replica mode, in which the standby has the source's revisions. Adopts an ordinary
 // cluster, and kills the source's leader, etcd-syncer and each standby member in turn. Then switches
-// over and back, with clients writing to both clusters.
+// over and back, with clients writing to both clusters, and undoes a delete.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { EtcdCluster } from '../test/kit/cluster.ts';
@@ -10,6 +10,7 @@ import { Program } from '../test/kit/program.ts';
 import { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 import { Writers } from '../test/kit/writers.ts';
+import { demoUndo, KEEP_HISTORY } from './demo-undo.ts';
 
 type Print = (text: string) => void;
 
@@ -44,14 +45,15 @@ export async function demoReplica(programs: EtcdBinaries, print: Print): Promise
   await using standby = await EtcdCluster.start({ programs, size: 3 });
   await source.etcdctl(['put', 'before', '1']);
 
-  const endpoints = [
+  const options = [
+    KEEP_HISTORY,
     `--source-endpoints=${source.endpoints}`,
     `--dest-endpoints=${standby.endpoints}`,
   ];
   const peerUrl = `http://127.0.0.1:${await freePortRange(PEER_PORTS)}`;
-  await using syncer = await Syncer.create(['--mode=replica', '--join', ...endpoints], { peerUrl });
+  await using syncer = await Syncer.create(['--mode=replica', '--join', ...options], { peerUrl });
   print(`etcd-syncer run --mode=replica --join --data-dir=${syncer.dataDir}`);
-  for (const option of [...endpoints, `--listen-peer-urls=${peerUrl}`]) print(`        ${option}`);
+  for (const option of [...options, `--listen-peer-urls=${peerUrl}`]) print(`        ${option}`);
   syncer.start();
   await syncer.until(({ adoption }) => adoption !== undefined);
   print('adopting the second cluster as the standby');
@@ -100,6 +102,7 @@ export async function demoReplica(programs: EtcdBinaries, print: Print): Promise
   const written = clients.flatMap(({ acknowledged }) => acknowledged).length;
   const pause = Math.max(...clients.map(({ longestPauseMs }) => longestPauseMs)) / 1_000;
   print(`${written} writes acknowledged, ${lost.length} lost, longest wait ${pause.toFixed(2)} s`);
+  await demoUndo({ source, destination: standby, syncer }, print);
   return lost.length === 0 ? 0 : 1;
 }
 

@@ -1,6 +1,7 @@
 // Replicates a mixed load between two real clusters, injects three failures, and compares the
-// clusters with an independent client. Exits with 0 only if they end up equal. With --keep,
-// everything keeps running until Ctrl-C. With --mode=replica, runs demo-replica.ts instead.
+// clusters with an independent client. Then undoes a delete. Exits with 0 only if the clusters are
+// equal and the keys are back. With --keep, everything keeps running until Ctrl-C. With
+// --mode=replica, runs demo-replica.ts instead.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { anyBinaries, HOW_TO_PROVIDE_ETCD } from '../test/kit/binaries.ts';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
@@ -8,6 +9,7 @@ import { readContents } from '../test/kit/compare.ts';
 import { Load } from '../test/kit/load.ts';
 import { Pair } from '../test/kit/pair.ts';
 import { demoReplica } from './demo-replica.ts';
+import { demoUndo, KEEP_HISTORY } from './demo-undo.ts';
 
 const started = Date.now();
 
@@ -24,13 +26,18 @@ async function printLag(pair: Pair): Promise<void> {
 
 async function demoMirror(release: EtcdBinaries): Promise<number> {
   print(`etcd ${release.version}: starting a source of three members and a destination`);
-  await using pair = await Pair.start({ source: release, destination: release, sourceSize: 3 });
+  await using pair = await Pair.start({
+    source: release,
+    destination: release,
+    sourceSize: 3,
+    syncerArgs: [KEEP_HISTORY],
+  });
   print(
     `added the learner: etcdctl member add etcd-syncer --learner --peer-urls=${pair.syncer.peerUrl}`,
   );
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  print('etcd-syncer run: caught up');
+  print(`etcd-syncer run ${KEEP_HISTORY}: caught up`);
   print(`status page: http://${pair.syncer.httpAddress}/`);
 
   const load = new Load({ endpoints: pair.source.endpoints, seed: 42 });
@@ -81,6 +88,7 @@ async function demoMirror(release: EtcdBinaries): Promise<number> {
   print(
     `equal: ${keys.size} keys with their values and leases, ${leases.size} leases, compared with the etcd3 client`,
   );
+  await demoUndo(pair, print);
   if (process.argv.includes('--keep')) await keepRunning(pair, release.etcdctl);
   return 0;
 }
