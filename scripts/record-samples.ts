@@ -84,6 +84,7 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   'replica-ha-failed-over': { configuration: 'replica-ha', record: failedOverWithPassive },
   'mirror-failback': { configuration: 'raft', record: preparedFailback },
   'promoting-standby-only': { configuration: 'raft', record: interruptedStandbyOnly },
+  history: { configuration: 'raft', flags: ['--history-retention=24h'], record: withHistory },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;
@@ -249,6 +250,15 @@ async function interruptedStandbyOnly(sample: Sample): Promise<void> {
   interrupt.abort();
   await promotion;
   assert(await isUnfinished());
+}
+
+/** Leaves a timeline of format 1, which ends with a write to undo. */
+async function withHistory(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample);
+  await syncer.until(({ history }) => history?.windows.length === 1);
+  await sample.source.put(`${DATA}followed`, 'by mistake');
+  await sample.destination.untilValue(`${DATA}followed`, 'by mistake');
+  await stop(syncer);
 }
 
 async function slowLinkTo({ destination }: Sample): Promise<FaultLink> {

@@ -5,9 +5,9 @@ const FIX_DISK =
   'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. Then restart etcd-syncer: it resumes where it stopped.';
 
 const REBUILD =
-  'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
+  'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
 const REBUILD_REPLICA =
-  'Check whether the source is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
+  'Check whether the source is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside except for `timelines`, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
 
 /**
  * Errors of this process, its host, data directory and ports, and of other instances under --ha.
@@ -118,7 +118,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's data directory is older than the destination's data, and the log entries in between are gone.",
     why: '--data-dir, or part of it, was restored from an older copy.',
     action:
-      'Check whether the source is up. If it is down, keep --data-dir; to fail over, use `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, move the contents of --data-dir aside, and start etcd-syncer with --join. The destination keeps its data. If you cannot use --join, first remove etcd-syncer from the source (`etcdctl member remove ID`), and add it again with --learner and the same peer URL.',
+      'Check whether the source is up. If it is down, keep --data-dir; to fail over, use `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, move the contents of --data-dir aside except for `timelines`, and start etcd-syncer with --join. The destination keeps its data. If you cannot use --join, first remove etcd-syncer from the source (`etcdctl member remove ID`), and add it again with --learner and the same peer URL.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
