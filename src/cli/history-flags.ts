@@ -35,7 +35,7 @@ export function addInputFlags(command: Command): Command {
     )
     .option(
       '--etcd-version <version>',
-      "without --history-retention: the members' release, such as 3.5.21, which decides a few auth checks",
+      "the members' release, such as 3.5.21, which decides a few auth checks (default: as recorded, or else any)",
       parseVersion,
     )
     .option('--timeline <id>', 'read only this timeline; `history` lists them', parseCount)

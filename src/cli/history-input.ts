@@ -37,7 +37,9 @@ export async function withHistory<T>(
   limitHeapGrowth();
   const config = await inCurrentDirection(configOf(flags));
   try {
-    const timelines = selectTimeline(await openTimelines(flags, config), flags.timeline);
+    const timelines = selectTimeline(await openTimelines(flags, config), flags.timeline).map(each =>
+      withVersion(each, flags.etcdVersion),
+    );
     using workspace = await Workspace.create({
       parent: flags.workDir ?? (await defaultWorkDir(config)),
       historyRoot: flags.fromWal === undefined ? config.dataDir.timelines : undefined,
@@ -68,19 +70,13 @@ export function describeUncertainty({ count, entries }: Uncertainty): string[] {
 }
 
 async function openTimelines(flags: InputFlags, config: Config): Promise<Timeline[]> {
-  const { fromWal, snapshot, etcdVersion } = flags;
+  const { fromWal, snapshot } = flags;
   const isRaw = fromWal !== undefined || snapshot !== undefined;
   const stored = isRaw ? [] : await storedTimelines(config.dataDir.timelines);
-  if (stored.length > 0) {
-    if (etcdVersion === undefined) return stored;
-    const text =
-      "--etcd-version does not apply, because this history records the members' versions";
-    throw new SyncerError('CONFIG_INVALID', text);
-  }
+  if (stored.length > 0) return stored;
   const log =
     fromWal === undefined ? await localLog(config) : await openWal(fromWal, hashPasswords);
-  const eras = etcdVersion === undefined ? [] : [{ after: 0, versions: [etcdVersion] }];
-  const facts = { min_lease_ttl: minLeaseTtlOf(config), eras, readings: [] };
+  const facts = { min_lease_ttl: minLeaseTtlOf(config), eras: [], readings: [] };
   return [await rawTimeline(log, snapshot, facts)];
 }
 
@@ -92,6 +88,15 @@ async function localLog({ dataDir }: Config): Promise<RawLog> {
   if (log) return log;
   const text = `${dataDir} has no history and no raft log: pass the --data-dir of an etcd-syncer with --source=raft, or an etcd member's data directory as --from-wal`;
   throw new SyncerError('HISTORY_NO_BASE', text);
+}
+
+function withVersion(timeline: Timeline, version: string | undefined): Timeline {
+  if (version === undefined) return timeline;
+  const open: Timeline['open'] = async base => {
+    const input = await timeline.open(base);
+    return { ...input, facts: { ...input.facts, eras: [{ after: 0, versions: [version] }] } };
+  };
+  return { ...timeline, open };
 }
 
 function selectTimeline(timelines: Timeline[], wanted: number | undefined): Timeline[] {

@@ -17,9 +17,10 @@ export interface ListStyle {
 export function* textLines(item: ListItem, style: ListStyle): Generator<string> {
   if (item.kind === 'entry') yield* entryText(item, style);
   else if (item.kind === 'uncertain') yield* describeUncertainty(item.uncertain);
+  else if (item.kind === 'gap')
+    yield 'Gap: this timeline has ended. Writes from here to the next one are missing.\n';
   else {
     const { timeline, cluster_id, from_revision, from, to } = windowOf(item.timeline);
-    if (item.followsGap) yield '\nGap: any writes between these timelines are missing.\n';
     const period = from === undefined ? '' : `, ${from} to ${to}`;
     yield `Timeline ${timeline}: cluster ${cluster_id} after revision ${from_revision}${period}`;
   }
@@ -31,10 +32,8 @@ export function* jsonLines(item: ListItem, style: ListStyle): Generator<string> 
   if (item.kind === 'entry') yield* entryJson(item, style);
   else if (item.kind === 'uncertain')
     yield JSON.stringify({ type: 'uncertain', timeline, ...item.uncertain });
-  else {
-    if (item.followsGap) yield JSON.stringify({ type: 'gap' });
-    yield JSON.stringify({ type: 'timeline', ...windowOf(item.timeline) });
-  }
+  else if (item.kind === 'gap') yield JSON.stringify({ type: 'gap', timeline });
+  else yield JSON.stringify({ type: 'timeline', ...windowOf(item.timeline) });
 }
 
 /** `key` is for reading. It is inexact if the key is not UTF-8. */

@@ -4,6 +4,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { printable } from '../base/util/printable.ts';
 import { formatBytes, formatCountOf } from '../base/util/units.ts';
 import type { Target } from '../history/replay/target.ts';
+import type { Timeline } from '../history/replay/timeline.ts';
 import { type Restored, restore } from '../history/restore/restore.ts';
 import { requireCreatable } from '../storage/snapshot/new-file.ts';
 import { printResult } from './command-io.ts';
@@ -60,7 +61,10 @@ async function runRestore(flags: RestoreFlags): Promise<void> {
   await requireCreatable(out);
   const restored = await withHistory(
     { workDir: dirname(out), ...flags },
-    ({ timelines, workspace }) => restore(timelines, { target, out, workspace }),
+    ({ timelines, workspace }) => {
+      if (!Number.isFinite(target.at) && flags.timeline === undefined) requireOpenEnd(timelines);
+      return restore(timelines, { target, out, workspace });
+    },
   );
   const { timeline, arrival, clusterVersion, ...figures } = restored;
   // A new token gives a new cluster ID, which keeps old members and standbys from joining.
@@ -76,6 +80,13 @@ async function runRestore(flags: RestoreFlags): Promise<void> {
     commands,
   };
   printResult(flags, report, () => describe(out, restored, commands));
+}
+
+function requireOpenEnd(timelines: readonly Timeline[]): void {
+  const newest = timelines.at(-1);
+  if (!newest?.endsInGap) return;
+  const text = `the latest writes cannot be restored, because their timeline has no base yet; \`etcd-syncer status\` shows any problem. For the last revision before that gap, add --timeline=${newest.id}`;
+  throw new SyncerError('HISTORY_RANGE', text);
 }
 
 function targetOf(flags: RestoreFlags): Target {

@@ -1,3 +1,4 @@
+import { printable } from '../base/util/printable.ts';
 import { formatCount, formatCountOf } from '../base/util/units.ts';
 import { quote } from '../etcd/wire/describe.ts';
 import type { Interval } from '../history/selection.ts';
@@ -31,6 +32,8 @@ export function* planLines(report: UndoReport): Generator<string> {
   yield `Plan to undo ${range} (timeline ${timeline}) in cluster ${clusterId.toString(16)}:`;
   for (const each of actions) yield describeKey(each);
   yield* describeUncertainty(plan.uncertain);
+  if (plan.blindSpot !== undefined)
+    yield `Warning: not all later writes are known (${printable(plan.blindSpot)}). A key that was created and deleted again since then is restored too.`;
   if (plan.authChanges > 0)
     yield `Warning: ${formatCountOf(plan.authChanges, 'change')} to users and roles in this range will not be undone.`;
 }
@@ -63,6 +66,7 @@ export function undoJson(report: UndoReport): string {
     revisions,
     counts: Object.fromEntries(countsOf(actions)),
     auth_changes: plan.authChanges,
+    later_writes_unknown: plan.blindSpot,
     uncertain: plan.uncertain,
     keys: actions.map(({ planned, action }) => ({ action, ...keyFields(planned.key) })),
   });

@@ -9,6 +9,7 @@ import { requireTimes } from './replay/target.ts';
 import type { Timeline } from './replay/timeline.ts';
 import type { Workspace } from './replay/workspace.ts';
 import type { Interval, KeyTest } from './selection.ts';
+import type { Base } from './store/layout.ts';
 import type { TimeMark } from './store/time-marks.ts';
 
 /** Entries with these changes are listed although they write no key. */
@@ -40,7 +41,7 @@ export interface ListedEntry extends Pick<Replayed, 'revision' | 'doubt'> {
 
 /** Every timeline is announced, even if the filter excludes it, so that no gap goes unnoticed. */
 export type ListItem =
-  | { readonly kind: 'timeline'; readonly timeline: Timeline; readonly followsGap: boolean }
+  | { readonly kind: 'timeline' | 'gap'; readonly timeline: Timeline }
   | ListedEntry
   | { readonly kind: 'uncertain'; readonly timeline: Timeline; readonly uncertain: Uncertainty };
 
@@ -51,17 +52,30 @@ export async function* listHistory(
   workspace: Workspace,
 ): AsyncGenerator<ListItem> {
   if (filter.times !== undefined) requireTimes(timelines);
-  const { revisions = ALWAYS, times = ALWAYS } = filter;
   for (const timeline of timelines) {
-    yield { kind: 'timeline', timeline, followsGap: timeline !== timelines[0] };
-    const { start, bases, endMs = times.from } = timeline;
-    if (start.revision > revisions.to || start.timeMs > times.to || endMs < times.from) continue;
-    const base = bases.findLast(each => each.revision < revisions.from || each.timeMs < times.from);
-    await using replay = await Replay.open(timeline, base ?? start, workspace);
-    yield* listEntries(timeline, replay, filter);
-    const { uncertain } = replay;
-    if (uncertain.count > 0) yield { kind: 'uncertain', timeline, uncertain };
+    yield { kind: 'timeline', timeline };
+    const base = baseFor(timeline, filter);
+    if (base !== undefined) {
+      await using replay = await Replay.open(timeline, base, workspace);
+      yield* listEntries(timeline, replay, filter);
+      const { uncertain } = replay;
+      if (uncertain.count > 0) yield { kind: 'uncertain', timeline, uncertain };
+    }
+    if (timeline.endsInGap) yield { kind: 'gap', timeline };
   }
+}
+
+/** Returns the newest base before all entries that can pass the filter; undefined if none can. */
+function baseFor(
+  timeline: Timeline,
+  { revisions = ALWAYS, times = ALWAYS }: ListFilter,
+): Base | undefined {
+  const { start, bases, endMs = times.from } = timeline;
+  if (start.revision > revisions.to || start.timeMs > times.to || endMs < times.from)
+    return undefined;
+  return (
+    bases.findLast(each => each.revision < revisions.from || each.timeMs < times.from) ?? start
+  );
 }
 
 async function* listEntries(

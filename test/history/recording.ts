@@ -78,7 +78,7 @@ export class Recording {
     const lines: string[] = [];
     const timelines = await storedTimelines(this.dataDir.timelines);
     for await (const item of listHistory(timelines, filter, workspace)) {
-      if (item.kind === 'timeline' && item.followsGap) lines.push('gap');
+      if (item.kind === 'gap') lines.push('gap');
       if (item.kind === 'entry')
         lines.push(`${item.revision} ${item.writes.map(({ key }) => key)}${item.doubt ? '?' : ''}`);
     }

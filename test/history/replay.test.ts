@@ -11,6 +11,7 @@ import type { ByteString } from '../../src/base/model/bytes.ts';
 import { Workspace } from '../../src/history/replay/workspace.ts';
 import { compactedRows } from '../../src/history/restore/compaction.ts';
 import { pathOf, type TimelineFolder } from '../../src/history/store/layout.ts';
+import { encodeMark, TimeMarks } from '../../src/history/store/time-marks.ts';
 import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
 import { ambiguousPut } from '../kit/ambiguous.ts';
 import { compact, del, put, Recording } from './recording.ts';
@@ -56,11 +57,33 @@ test('a timeline survives trimming and restarts, but not a new log with the same
   for (const key of 'xyz') await recording.append([put(key)]);
   await recording.close();
   expect((await recording.list()).join()).toBe('2 a,3 b,4 c,5 d,gap,2 x,3 y,4 z');
-  expect(await rowsOf(await recording.restore({ kind: 'revision', at: 2 }))).toEqual(['2+x']);
-  await expect(recording.restore({ kind: 'revision', at: 5 })).rejects.toThrow(
-    /after the end.*revision 4.*--timeline/,
+  expect(await rowsOf(await recording.restore(LATEST))).toEqual(['2+x', '3+y', '4+z']);
+  await expect(recording.restore({ kind: 'revision', at: 3 })).rejects.toThrow(
+    'timelines 1 and 2 may both',
+  );
+  await expect(recording.restore({ kind: 'revision', at: 9 })).rejects.toThrow(
+    /after the end.*revision 4/,
   );
   expect(recording.failures).toEqual([]);
+});
+
+test('entries that have no base yet are shown as a gap', async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a')]);
+  await recording.log.reset({ index: 50, term: 1 });
+  await recording.append([put('b')]);
+  await recording.close();
+  expect(await recording.list()).toEqual(['2 a', 'gap']);
+});
+
+test('time marks that a power loss has zeroed make their entries late', async () => {
+  await using recording = new Recording();
+  const path = pathOf.times(recording.dataDir.path, 0);
+  const marks = Array.from({ length: 100 }, (_, i) =>
+    encodeMark({ index: i, timeMs: i, isLate: false }),
+  );
+  writeFileSync(path, Buffer.concat(marks).fill(0, 512, 1_024));
+  expect((await TimeMarks.read([path])).gapAt(45)).toEqual({ fromMs: 29, toMs: 60 });
 });
 
 test('the log goes on if the history cannot be written', async () => {

@@ -42,8 +42,28 @@ test.each<[string, TimelineFolder[], Partial<Usage>, string | undefined]>([
   ['the only part may overrun it', [timeline([950], 1_000)], { bytes: 2_000 }, undefined],
   ['but not without end', [timeline([950], 1_000)], { bytes: 2_001 }, 'limit'],
   ['replication gets the disk', [timeline([950], 1_000)], { freeBytes: reserveBytes(99) }, 'disk'],
+  [
+    'unless its snapshot is what fills it',
+    [timeline([950], 1_000)],
+    { freeBytes: reserveBytes(0), snapshotBytes: 100 },
+    undefined,
+  ],
+  [
+    'an old part makes room for a new base',
+    [timeline([950, 990], 1_000)],
+    { lacksRoom: true },
+    'disk',
+  ],
+  ['the only part does not', [timeline([950], 1_000)], { lacksRoom: true }, undefined],
 ])('%s', (_, timelines, usage, reason) => {
-  const roomy = { timelines, bytes: 0, freeBytes: 2 ** 40, nowMs: 1_000 };
+  const roomy = {
+    timelines,
+    bytes: 0,
+    freeBytes: 2 ** 40,
+    snapshotBytes: 0,
+    lacksRoom: false,
+    nowMs: 1_000,
+  };
   expect(nextRemoval({ ...roomy, ...usage }, LIMITS)?.reason).toBe(reason);
 });
 

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdir, rm } from 'node:fs/promises';
 import { fileURLToPath } from 'node:url';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { pathOf, type ReceivedFile, type TimelineFolder } from '../store/layout.ts';
 import { isBaseDue, type Limits, reserveBytes, type Usage } from '../store/retention.ts';
@@ -42,8 +42,8 @@ export class BaseMaker {
   readonly #options: BaseMakerOptions;
   readonly #onFailed: (error: unknown) => void;
   #running: { readonly abort: AbortController; readonly done: Promise<void> } | undefined;
-  /** The path of a base that cannot be rolled forward. */
-  #deadEnd: string | undefined;
+  /** A base that cannot be rolled forward. */
+  #deadEnd: { readonly path: string | undefined; readonly reason: string } | undefined;
 
   constructor(options: BaseMakerOptions, onFailed: (error: unknown) => void) {
     this.#options = options;
@@ -52,6 +52,13 @@ export class BaseMaker {
 
   get isBusy(): boolean {
     return this.#running !== undefined;
+  }
+
+  /** Describes the damage that a roll has found, for as long as the damaged part is kept. */
+  damageIn(timelines: readonly TimelineFolder[]): string | undefined {
+    const { path, reason } = this.#deadEnd ?? {};
+    const isKept = timelines.some(({ bases }) => bases.some(base => base.path === path));
+    return isKept ? `a part of the history cannot be restored: ${reason}` : undefined;
   }
 
   /** @param current the timeline that `tap` is recording */
@@ -78,7 +85,7 @@ export class BaseMaker {
     for (const { dir, received } of usage.timelines)
       for (const file of received) return signal => this.#import(dir, file, signal);
     const base = current.bases.at(-1);
-    if (base !== undefined && base.path !== this.#deadEnd) {
+    if (base !== undefined && base.path !== this.#deadEnd?.path) {
       const isDue = isBaseDue(current, usage.nowMs, this.#options);
       return isDue ? signal => this.#roll(current, tap, signal) : undefined;
     }
@@ -106,7 +113,7 @@ export class BaseMaker {
     try {
       await this.#run({ kind: 'roll', root: this.#options.root, dir, index, timeMs }, signal);
     } catch (error) {
-      if (isDamage(error)) this.#deadEnd = bases.at(-1)?.path;
+      if (isDamage(error)) this.#deadEnd = { path: bases.at(-1)?.path, reason: errorText(error) };
       throw error;
     }
   }

@@ -1,14 +1,15 @@
 import { mkdir, rm } from 'node:fs/promises';
 import type { ErrorLog } from '../../base/errors/error-log.ts';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { freeBytes } from '../../base/util/files.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { formatBytes } from '../../base/util/units.ts';
-import { listTimelines, pathOf, type TimelineFolder } from '../store/layout.ts';
+import { folderBytes, listTimelines, pathOf, type TimelineFolder } from '../store/layout.ts';
 import {
   filesUpTo,
+  firstIndexOf,
   type Limits,
   nextRemoval,
   type Removal,
@@ -17,6 +18,7 @@ import {
   type Usage,
 } from '../store/retention.ts';
 import { factsFile, withObservation } from '../store/source-facts.ts';
+import { CLOCK_WAS_AHEAD, isInFuture } from '../store/time-marks.ts';
 import { BaseMaker } from './base-maker.ts';
 import { LogTap, type RecordedLog } from './log-tap.ts';
 import { type HistoryStatus, windowsOf } from './status.ts';
@@ -44,6 +46,7 @@ export class HistoryRecorder {
   #failure: string | undefined;
   #failures = 0;
   #retryAtMs = 0;
+  #lacksRoom = false;
   /** Why a part was given up early, and until when it would have been kept. */
   #shortened = { text: '', untilMs: 0 };
 
@@ -55,13 +58,12 @@ export class HistoryRecorder {
   /** undefined until the files have been listed, or that has failed. */
   get status(): HistoryStatus | undefined {
     if (this.#usage === undefined && this.#failure === undefined) return undefined;
-    const { text, untilMs } = this.#shortened;
     return {
       retention_seconds: this.#options.retentionMs / 1_000,
       bytes: this.#usage?.bytes ?? 0,
       limit_bytes: this.#options.maxBytes,
       windows: windowsOf(this.#usage?.timelines ?? []),
-      problem: this.#failure ?? (Date.now() < untilMs ? text : undefined),
+      problem: this.#problem,
     };
   }
 
@@ -99,6 +101,14 @@ export class HistoryRecorder {
     this.#tap?.onContact(msSinceCaughtUp);
   }
 
+  get #problem(): string | undefined {
+    const timelines = this.#usage?.timelines ?? [];
+    const failure = this.#failure ?? this.#bases.damageIn(timelines);
+    if (failure !== undefined) return failure;
+    if (isInFuture(timelines.at(-1)?.endMs ?? 0)) return CLOCK_WAS_AHEAD;
+    return Date.now() < this.#shortened.untilMs ? this.#shortened.text : undefined;
+  }
+
   get #mayRetry(): boolean {
     return performance.now() >= this.#retryAtMs;
   }
@@ -111,7 +121,7 @@ export class HistoryRecorder {
     await tap?.idle();
     // The list of files may be outdated if the timeline changes or a base is finished meanwhile.
     const [dir, wasBusy] = [tap?.dir, this.#bases.isBusy];
-    const usage = await this.#prune();
+    const usage = await this.#prune(wasBusy);
     if (tap === undefined || tap.dir !== dir) return;
     const current = usage.timelines.find(each => each.dir === dir);
     if (current === undefined) {
@@ -124,14 +134,17 @@ export class HistoryRecorder {
     if (!this.#bases.isBusy && current.bases.length > 0) this.#failure = undefined;
   }
 
-  async #prune(): Promise<Usage> {
+  async #prune(awaitsBase: boolean): Promise<Usage> {
     for (;;) {
       const usage = await this.#measure();
-      const unused = usage.timelines.flatMap(each => filesUpTo(each, this.#firstIndexOf(each)));
+      const unused = usage.timelines.flatMap(each =>
+        filesUpTo(each, firstIndexOf(each, awaitsBase)),
+      );
       for (const { path } of unused) await rm(path, { force: true });
       if (unused.length > 0) continue;
       this.#usage = usage;
       const removal = nextRemoval(usage, this.#options);
+      if (usage.lacksRoom) this.#lacksRoom = false;
       if (removal === undefined) return usage;
       await this.#remove(removal, usage);
     }
@@ -146,15 +159,14 @@ export class HistoryRecorder {
       ...times,
       ...segments.filter(({ isShared }) => !isShared),
     ]);
-    return { timelines, bytes: sizeOf(files), freeBytes: await freeBytes(root), nowMs: Date.now() };
-  }
-
-  /** Returns the index after which a timeline's entries are of use. */
-  #firstIndexOf({ bases, received, segments }: TimelineFolder): number {
-    // A base that is yet to be downloaded will be newer than what the log has trimmed.
-    const inLog = this.#bases.isBusy ? undefined : segments.find(({ isShared }) => isShared);
-    const mayStartEmpty = segments[0]?.index === 0;
-    return (bases[0] ?? received[0] ?? (mayStartEmpty ? undefined : inLog))?.index ?? 0;
+    return {
+      timelines,
+      bytes: sizeOf(files),
+      freeBytes: await freeBytes(root),
+      snapshotBytes: this.#tap ? await folderBytes(this.#tap.source.snapshots.dir) : 0,
+      lacksRoom: this.#lacksRoom,
+      nowMs: Date.now(),
+    };
   }
 
   async #remove({ timeline, reason }: Removal, usage: Usage): Promise<void> {
@@ -181,6 +193,7 @@ export class HistoryRecorder {
   }
 
   readonly #fail = (cause: unknown): void => {
+    this.#lacksRoom = toSyncerError(cause).code === 'HISTORY_WORK_DIR';
     const text = `could not keep the history: ${errorText(cause)}`;
     this.#options.errors.report(new SyncerError('HISTORY_FAILED', text, {}, { cause }));
     this.#pause(text);

@@ -35,6 +35,8 @@ export async function rawTimeline(
     start,
     bases,
     endMs: undefined,
+    lastIndex,
+    endsInGap: false,
     marks: async () => marks,
     open: async base => {
       const isEmpty = backup === undefined || base === EMPTY_BASE;

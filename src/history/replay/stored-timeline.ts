@@ -18,17 +18,22 @@ import type { ReplayInput, Timeline } from './timeline.ts';
 
 /** Returns the timelines that --history-retention has recorded, oldest first. */
 export async function storedTimelines(root: string): Promise<Timeline[]> {
-  return (await listTimelines(root)).filter(({ bases }) => bases.length > 0).map(storedTimeline);
+  const folders = await listTimelines(root);
+  return folders
+    .filter(({ bases }) => bases.length > 0)
+    .map(folder => storedTimeline(folder, folder !== folders.at(-1)));
 }
 
-export function storedTimeline(folder: TimelineFolder): Timeline {
-  const { id, clusterId, bases, endMs, dir } = folder;
+export function storedTimeline(folder: TimelineFolder, endsInGap = false): Timeline {
+  const { id, clusterId, bases, endMs, lastIndex, dir } = folder;
   return {
     id,
     clusterId,
     start: required(bases[0], `a base in ${dir}`),
     bases,
     endMs,
+    lastIndex,
+    endsInGap,
     marks: base => readMarks(dir, base),
     open: base => openInput(folder, base),
   };

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Base } from '../store/layout.ts';
+import { CLOCK_WAS_AHEAD, isInFuture } from '../store/time-marks.ts';
 import type { Timeline } from './timeline.ts';
 
 /* Finds a target in the history, or else says which targets come closest. */
@@ -27,9 +28,8 @@ export interface Located {
 }
 
 /**
- * Returns the newest base at or before a target. A restored source reuses revisions, which then
- * refer to the newest timeline. Only a replay shows whether the timeline reaches the position.
- * Throws HISTORY_RANGE.
+ * Returns the newest base at or before a target. Only a replay shows whether its timeline reaches
+ * the position. Throws HISTORY_RANGE.
  */
 export async function locate(timelines: readonly Timeline[], target: Target): Promise<Located> {
   const { kind, at } = target;
@@ -38,10 +38,14 @@ export async function locate(timelines: readonly Timeline[], target: Target): Pr
   const timeline = timelines.findLast(({ start }) => isBefore(start));
   if (timeline === undefined) throw outOfRange(timelines, target);
   const base = timeline.bases.findLast(isBefore) ?? timeline.start;
-  if (kind !== 'time') return { timeline, base, position: { kind, at } };
+  if (kind !== 'time') {
+    requireUnique(timelines, timeline, { kind, at });
+    return { timeline, base, position: { kind, at } };
+  }
 
   const { endMs = 0 } = timeline;
-  const tolerance = timeline === timelines.at(-1) ? END_TOLERANCE_MS : 0;
+  if (isInFuture(endMs)) throw new SyncerError('HISTORY_RANGE', CLOCK_WAS_AHEAD);
+  const tolerance = timeline.endsInGap ? 0 : END_TOLERANCE_MS;
   if (at > endMs + tolerance) throw outOfRange(timelines, target, { timeline, at: endMs });
   const marks = await timeline.marks(timeline.start);
   const gap = marks.gapAt(at);
@@ -52,6 +56,27 @@ export async function locate(timelines: readonly Timeline[], target: Target): Pr
   }
   const index = Math.max(base.index, marks.indexAt(at));
   return { timeline, base, position: { kind: 'index', at: index } };
+}
+
+/**
+ * Throws HISTORY_RANGE if an older timeline may have the same position with other data. A source
+ * that was restored or replaced counts its entries from the start, and may reuse revisions.
+ */
+export function requireUnique(
+  timelines: readonly Timeline[],
+  chosen: Timeline,
+  position: Position,
+): void {
+  const { kind, at } = position;
+  const rival = timelines.find(({ id, start, bases, lastIndex }) => {
+    const newest = bases.at(-1) ?? start;
+    // An entry adds at most one revision.
+    const highest = newest[kind] + Math.max(0, lastIndex - newest.index);
+    return id < chosen.id && chosen.start.index < lastIndex && start[kind] <= at && at <= highest;
+  });
+  if (rival === undefined) return;
+  const text = `timelines ${rival.id} and ${chosen.id} may both have ${describe(position)}: choose one with --timeline, as \`etcd-syncer history\` shows them`;
+  throw new SyncerError('HISTORY_RANGE', text);
 }
 
 export function requireTimes(timelines: readonly Timeline[]): void {
@@ -69,10 +94,8 @@ export function outOfRange(
   const { kind } = target;
   const later = timelines.filter(({ id }) => id > (end?.timeline.id ?? 0));
   const next = later.map(({ start }) => valueAt(start, kind)).sort((a, b) => a - b)[0];
-  const place = end === undefined ? 'before the start' : next ? 'in a gap' : 'after the end';
-  const hasOlder = kind !== 'time' && end !== undefined && end.timeline !== timelines[0];
-  const hint = hasOlder ? ' If the source was restored since, name an older --timeline.' : '';
-  const text = `${describe(target)} is ${place} of the history. ${nearest(kind, [end?.at, next])}${hint}`;
+  const beyond = end?.timeline.endsInGap ? 'in a gap' : 'after the end';
+  const text = `${describe(target)} is ${end ? beyond : 'before the start'} of the history. ${nearest(kind, [end?.at, next])}`;
   return new SyncerError('HISTORY_RANGE', text);
 }
 

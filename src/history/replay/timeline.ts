@@ -16,6 +16,10 @@ export interface Timeline {
   readonly bases: readonly Base[];
   /** The last moment that the timeline covers; undefined if it has no times. */
   readonly endMs: number | undefined;
+  /** 0 if unknown. */
+  readonly lastIndex: number;
+  /** True if later entries went to another timeline, even to one that has no base yet. */
+  readonly endsInGap: boolean;
   /** Reads the time marks from a base on. */
   marks(base: Base): Promise<TimeMarks>;
   open(base: Base): Promise<ReplayInput>;

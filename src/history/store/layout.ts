@@ -139,3 +139,11 @@ export async function unlessMissing<T>(reading: Promise<T>): Promise<T | undefin
     throw error;
   }
 }
+
+/** Returns the size of the files directly in a folder. */
+export async function folderBytes(dir: string): Promise<number> {
+  let bytes = 0;
+  for (const name of (await unlessMissing(readdir(dir))) ?? [])
+    bytes += (await unlessMissing(stat(join(dir, name))))?.size ?? 0;
+  return bytes;
+}

@@ -23,6 +23,10 @@ export interface Usage {
   /** Without the segments that the log still needs, which the history keeps for free. */
   readonly bytes: number;
   readonly freeBytes: number;
+  /** The size of the snapshots that replication is receiving or loading. */
+  readonly snapshotBytes: number;
+  /** True if the next base could not be made for lack of space. */
+  readonly lacksRoom: boolean;
   readonly nowMs: number;
 }
 
@@ -50,7 +54,7 @@ export function hasSnapshot({ bases, received }: TimelineFolder): boolean {
 
 /** Returns the timeline whose oldest part must go, if there is one. */
 export function nextRemoval(usage: Usage, { retentionMs, maxBytes }: Limits): Removal | undefined {
-  const { timelines, bytes, freeBytes, nowMs } = usage;
+  const { timelines, bytes, freeBytes, snapshotBytes, lacksRoom, nowMs } = usage;
   const useless = timelines.slice(0, -1).find(each => !hasSnapshot(each));
   if (useless !== undefined) return { timeline: useless, reason: 'useless' };
   const [timeline] = timelines;
@@ -61,10 +65,28 @@ export function nextRemoval(usage: Usage, { retentionMs, maxBytes }: Limits): Re
   const endMs = timeline.bases[1]?.timeMs ?? timeline.endMs;
   if (!isOnlyPart && endMs < nowMs - retentionMs) return { timeline, reason: 'expired' };
   const database = databaseBytes(timelines);
-  if (freeBytes < reserveBytes(database)) return { timeline, reason: 'disk' };
+  // A snapshot that is using the reserve needs no second one.
+  const isDiskShort = freeBytes < reserveBytes(Math.max(0, database - snapshotBytes));
+  if (isDiskShort || (lacksRoom && !isOnlyPart)) return { timeline, reason: 'disk' };
   const mayOverrun = isOnlyPart && database <= maxBytes;
   const limit = mayOverrun ? MAX_OVERRUN * maxBytes : maxBytes;
   return bytes > limit ? { timeline, reason: 'limit' } : undefined;
+}
+
+/**
+ * Returns the index after which a timeline's entries are of use.
+ *
+ * @param awaitsBase true if a snapshot with an unknown index may be on its way
+ */
+export function firstIndexOf(
+  { bases, received, segments }: TimelineFolder,
+  awaitsBase: boolean,
+): number {
+  const first = bases[0] ?? received[0];
+  if (first !== undefined) return first.index;
+  if (awaitsBase || segments[0]?.index === 0) return 0;
+  // A base that is downloaded later will be newer than what the log has trimmed.
+  return segments.find(({ isShared }) => isShared)?.index ?? 0;
 }
 
 /** Returns the segments and time files that hold nothing after entry `index`. */

@@ -17,6 +17,18 @@ import { damaged } from './damaged.ts';
 
 const FIELDS_BYTES = 13;
 const MARK_BYTES = FIELDS_BYTES + 4;
+/** A sector's first bytes can complete a valid mark, so this is somewhat shorter. */
+const ZEROED_SECTOR = Buffer.alloc(256);
+
+/** The largest step expected of a synchronized clock. */
+const CLOCK_STEP_MS = 5_000;
+
+export const CLOCK_WAS_AHEAD =
+  'the history has times in the future, because the clock was set back: use revisions instead of times';
+
+export function isInFuture(timeMs: number, nowMs = Date.now()): boolean {
+  return timeMs > nowMs + CLOCK_STEP_MS;
+}
 
 /** At `timeMs`, the entries up to `index` were known to be committed. */
 export interface TimeMark {
@@ -44,7 +56,7 @@ export class TimeMarks {
   /** Throws HISTORY_DAMAGED. */
   static async read(paths: readonly string[]): Promise<TimeMarks> {
     const parts: Buffer[] = [];
-    for (const path of paths) parts.push(withoutTornTail(path, await readFile(path)));
+    for (const path of paths) parts.push(...validParts(path, await readFile(path)));
     return new TimeMarks(Buffer.concat(parts));
   }
 
@@ -136,7 +148,8 @@ export class TimeMarkWriter {
       const isIdle = mark.index === this.#last.index && !mark.isLate;
       if (isIdle && this.#isIdle) this.#offset -= MARK_BYTES;
       // Searches need ascending times, even if the clock was set back.
-      this.#last = { ...mark, timeMs: Math.max(mark.timeMs, this.#last.timeMs) };
+      const timeMs = Math.max(mark.timeMs, this.#last.timeMs);
+      this.#last = { ...mark, timeMs, isLate: mark.isLate || isInFuture(timeMs, mark.timeMs) };
       this.#isIdle = isIdle;
       await writeAll(this.#file, [encodeMark(this.#last)], this.#offset);
       this.#offset += MARK_BYTES;
@@ -188,9 +201,14 @@ function validLength(bytes: Buffer): number {
   return length;
 }
 
-function withoutTornTail(path: string, bytes: Buffer): Buffer {
-  const length = validLength(bytes);
-  for (let at = length; at < bytes.length; at += MARK_BYTES)
-    if (isValid(bytes, at)) throw damaged(path, `checksum mismatch at byte ${length}`);
-  return bytes.subarray(0, length);
+/** Leaves out a torn tail, and the zeroed sectors that a power loss can leave in the middle. */
+function* validParts(path: string, bytes: Buffer): Generator<Buffer> {
+  for (let start = 0; ; ) {
+    const end = start + validLength(bytes.subarray(start));
+    yield bytes.subarray(start, end);
+    for (start = end; !isValid(bytes, start); start += MARK_BYTES) if (start > bytes.length) return;
+    if (!bytes.subarray(end, start).includes(ZEROED_SECTOR))
+      throw damaged(path, `checksum mismatch at byte ${end}`);
+    yield encodeMark({ ...decodeMark(bytes, start), isLate: true });
+  }
 }

@@ -1,12 +1,13 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord } from '../../base/model/changes.ts';
 import { WriteBehind } from '../../storage/snapshot/write-behind.ts';
 import type { Uncertainty } from '../replay/carried.ts';
 import { Replay, type Replayed, writesOf } from '../replay/replay.ts';
+import { requireUnique } from '../replay/target.ts';
 import type { Timeline } from '../replay/timeline.ts';
 import type { Workspace } from '../replay/workspace.ts';
 import type { Interval, KeyTest } from '../selection.ts';
@@ -43,7 +44,10 @@ export interface UndoSelection {
 /** Returns the newest timeline that has the data before the revisions. Throws HISTORY_RANGE. */
 export function timelineFor(timelines: readonly Timeline[], { from }: Interval): Timeline {
   const timeline = timelines.findLast(({ start }) => start.revision < from);
-  if (timeline !== undefined) return timeline;
+  if (timeline !== undefined) {
+    requireUnique(timelines, timeline, { kind: 'revision', at: from });
+    return timeline;
+  }
   const first = Math.min(...timelines.map(({ start }) => start.revision + 1));
   const text = `revision ${from} is before the start of the history. The first that can be undone is ${first}.`;
   throw new SyncerError('HISTORY_RANGE', text);
@@ -54,6 +58,8 @@ export class UndoPlan implements AsyncDisposable {
   /** The changes to users and roles between the revisions, which are not undone. */
   authChanges = 0;
   uncertain: Uncertainty = { count: 0, entries: [] };
+  /** Why `isRewritten` may miss some later writes. */
+  blindSpot: string | undefined;
   readonly #keys = new Map<ByteString, PlannedKey>();
   readonly #values: FileHandle;
   readonly #valueWriter: WriteBehind;
@@ -111,11 +117,18 @@ export class UndoPlan implements AsyncDisposable {
     await using replay = await Replay.open(timeline, base, workspace);
     await workspace.requireSpace(replay.input.snapshot?.meta.bytes ?? 0);
     let uncertain: Uncertainty | undefined;
-    for await (const replayed of replay.entries()) {
-      if (replay.state.revision >= to) {
-        uncertain ??= replay.uncertain;
-        this.#markRewritten(replayed);
-      } else if (replayed.revision >= from) await this.#add(replayed, replay, isSelected);
+    if (timeline.endsInGap) this.blindSpot = 'the history has a gap';
+    try {
+      for await (const replayed of replay.entries()) {
+        if (replay.state.revision >= to) {
+          uncertain ??= replay.uncertain;
+          this.#markRewritten(replayed);
+        } else if (replayed.revision >= from) await this.#add(replayed, replay, isSelected);
+      }
+    } catch (error) {
+      const { code, message } = toSyncerError(error);
+      if (code !== 'HISTORY_DAMAGED' || replay.state.revision < to) throw error;
+      this.blindSpot = message;
     }
     this.uncertain = uncertain ?? replay.uncertain;
     await this.#valueWriter.end();
