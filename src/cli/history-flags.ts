@@ -47,10 +47,6 @@ export function addInputFlags(command: Command): Command {
 
 /** Call this before `addOptions`: a configured --prefix for replication must not select keys here. */
 export function addKeyFlags(command: Command): Command {
-  const collect = (value: string, previous: readonly string[] = []): string[] => [
-    ...previous,
-    value,
-  ];
   const prefix = new Option('--prefix <prefix>', 'only keys with this prefix; can be repeated');
   prefix.attributeName = () => 'keyPrefixes';
   return command
@@ -67,7 +63,8 @@ export function selectedKeys({ keyPrefixes = [], match = [] }: KeyFlags): KeyTes
 }
 
 /** Parses `A..B`, `A..`, `..B` or `A`. */
-export function parseRevisions(text: string): Interval {
+export function parseRevisions(text: string, previous?: Interval): Interval {
+  if (previous !== undefined) throw new InvalidArgumentError('can be given only once.');
   const [, first, last = first] = /^(\d*)(?:\.\.(\d*))?$/.exec(text) ?? [];
   const from = first ? parseCount(first) : 0;
   const to = last ? parseCount(last) : Number.POSITIVE_INFINITY;
@@ -86,6 +83,12 @@ export function parseTime(text: string): number {
   throw new InvalidArgumentError(
     'must be a time with its zone, such as 2026-03-01T14:05:00Z or 2026-03-01T15:05+01:00, or how long ago, such as 90m.',
   );
+}
+
+/** An empty value is usually an unset shell variable, and would select every key. */
+function collect(value: string, previous: readonly string[] = []): string[] {
+  if (value === '') throw new InvalidArgumentError('must not be empty.');
+  return [...previous, value];
 }
 
 function parseVersion(text: string): string {

@@ -9,6 +9,7 @@ import type { Uncertainty } from '../history/replay/carried.ts';
 import { openLocalLog, openWal, type RawLog } from '../history/replay/raw-logs.ts';
 import { rawTimeline } from '../history/replay/raw-timeline.ts';
 import { storedTimelines } from '../history/replay/stored-timeline.ts';
+import { upperBound } from '../history/replay/target.ts';
 import type { Timeline } from '../history/replay/timeline.ts';
 import { Workspace } from '../history/replay/workspace.ts';
 import { unlessMissing } from '../history/store/layout.ts';
@@ -24,6 +25,8 @@ export interface HistoryInput {
   readonly config: Config;
   /** Oldest first, and never empty. */
   readonly timelines: readonly Timeline[];
+  /** An estimate from above, which includes the timelines that --timeline leaves out. */
+  readonly highestRevision: number;
   readonly workspace: Workspace;
   /** Erase it before printing. */
   readonly bar: ProgressBar;
@@ -37,7 +40,9 @@ export async function withHistory<T>(
   limitHeapGrowth();
   const config = await inCurrentDirection(configOf(flags));
   try {
-    const timelines = selectTimeline(await openTimelines(flags, config), flags.timeline).map(each =>
+    const all = await openTimelines(flags, config);
+    const highestRevision = Math.max(...all.map(each => upperBound(each, 'revision')));
+    const timelines = selectTimeline(all, flags.timeline).map(each =>
       withVersion(each, flags.etcdVersion),
     );
     using workspace = await Workspace.create({
@@ -50,7 +55,9 @@ export async function withHistory<T>(
       const seconds = (performance.now() - (progress?.startedMs ?? 0)) / 1_000;
       return progress && { ...progress, index: 0, writes: 0, seconds };
     });
-    return await work({ config, timelines, workspace, bar }).finally(() => bar.erase());
+    return await work({ config, timelines, highestRevision, workspace, bar }).finally(() =>
+      bar.erase(),
+    );
   } catch (cause) {
     if (cause instanceof SyncerError || systemCode(cause) === undefined) throw cause;
     throw new SyncerError('DATA_DIR', errorText(cause), {}, { cause });

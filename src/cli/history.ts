@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { SyncerError } from '../base/errors/errors.ts';
 import { formatEntries } from '../base/util/units.ts';
 import { type ListFilter, listHistory } from '../history/list.ts';
 import type { Interval } from '../history/selection.ts';
@@ -22,6 +23,9 @@ interface HistoryFlags extends InputFlags, KeyFlags, ListStyle {
   readonly until?: number;
   readonly deletes?: boolean;
 }
+
+/** A service that is in contact with the source extends its history every second. */
+const STALE_MS = 3_000;
 
 const EXAMPLES = `
 Examples:
@@ -47,6 +51,7 @@ export function historyCommand(parent: Command): void {
 
 async function printHistory(flags: HistoryFlags): Promise<void> {
   const linesOf = flags.json ? jsonLines : textLines;
+  const startedMs = Date.now();
   let entries = 0;
   await withHistory(flags, async ({ timelines, workspace, bar }) => {
     for await (const item of listHistory(timelines, filterOf(flags), workspace)) {
@@ -54,6 +59,12 @@ async function printHistory(flags: HistoryFlags): Promise<void> {
       if (process.stdout.isTTY) bar.erase();
       await printLines(linesOf(item, flags));
     }
+    const { until = startedMs } = flags;
+    const { endMs = until } = timelines.at(-1) ?? {};
+    if (until - endMs < STALE_MS) return;
+    bar.erase();
+    const end = new Date(endMs).toISOString();
+    process.stderr.write(`warning: the history ends at ${end}, so later writes are not listed\n`);
   });
   await printLines([
     flags.json ? JSON.stringify({ type: 'end', entries }) : `${formatEntries(entries)} listed.`,
@@ -62,6 +73,8 @@ async function printHistory(flags: HistoryFlags): Promise<void> {
 
 function filterOf(flags: HistoryFlags): ListFilter {
   const { revisions, since, until, deletes } = flags;
+  if (since !== undefined && until !== undefined && since > until)
+    throw new SyncerError('CONFIG_INVALID', '--since is later than --until');
   const hasTimes = since !== undefined || until !== undefined;
   return {
     isSelected: selectedKeys(flags),

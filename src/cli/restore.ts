@@ -10,12 +10,12 @@ import { requireCreatable } from '../storage/snapshot/new-file.ts';
 import { printResult } from './command-io.ts';
 import { addOptions, parseCount } from './command-options.ts';
 import { addInputFlags, type InputFlags, parseTime } from './history-flags.ts';
-import { describeUncertainty, withHistory } from './history-input.ts';
+import { describeUncertainty, type HistoryInput, withHistory } from './history-input.ts';
 import { describeArrival, timeFields } from './history-report.ts';
 import { parseMembers, restoreCommands, type StandbyMember } from './shell-commands.ts';
 
-/** Clients have seen later revisions. These flags skip them, and make every watcher list again. */
-const BUMP_FLAGS = ['--bump-revision=1000000000', '--mark-compacted'];
+/** Revisions to skip beyond the history's highest, for writes that it has missed. */
+const REVISION_MARGIN = 1_000_000_000;
 const TARGET_KINDS = ['revision', 'time', 'index'] as const;
 
 interface RestoreFlags extends InputFlags, Partial<Record<Target['kind'], number>> {
@@ -56,20 +56,31 @@ export function restoreCommand(parent: Command): void {
 }
 
 async function runRestore(flags: RestoreFlags): Promise<void> {
-  const { out, initialCluster } = flags;
   const target = targetOf(flags);
-  await requireCreatable(out);
-  const restored = await withHistory(
-    { workDir: dirname(out), ...flags },
-    ({ timelines, workspace }) => {
-      if (!Number.isFinite(target.at) && flags.timeline === undefined) requireOpenEnd(timelines);
-      return restore(timelines, { target, out, workspace });
-    },
+  await requireCreatable(flags.out);
+  await withHistory({ workDir: dirname(flags.out), ...flags }, input =>
+    restoreAndPrint(flags, target, input),
   );
+}
+
+async function restoreAndPrint(
+  flags: RestoreFlags,
+  target: Target,
+  input: HistoryInput,
+): Promise<void> {
+  const { out, initialCluster } = flags;
+  const { timelines, highestRevision, workspace, bar } = input;
+  if (!Number.isFinite(target.at) && flags.timeline === undefined) requireOpenEnd(timelines);
+  const restored = await restore(timelines, { target, out, workspace });
+  bar.erase();
+
+  // Clients have seen later revisions. These flags skip them, and make every watcher list again.
+  const bump = REVISION_MARGIN + Math.max(0, highestRevision - restored.revision);
+  const bumpFlags = [`--bump-revision=${bump}`, '--mark-compacted'];
   const { timeline, arrival, clusterVersion, ...figures } = restored;
   // A new token gives a new cluster ID, which keeps old members and standbys from joining.
   const token = `etcd-restored-${Date.now()}`;
-  const commands = restoreCommands(out, initialCluster, { token, flags: BUMP_FLAGS });
+  const commands = restoreCommands(out, initialCluster, { token, flags: bumpFlags });
   const report = {
     file: out,
     timeline: timeline.id,

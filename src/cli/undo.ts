@@ -1,4 +1,4 @@
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import { type Context, contextOf } from '../config/context.ts';
 import { openSourceClient } from '../config/source-client.ts';
@@ -42,6 +42,7 @@ export function undoCommand(parent: Command): void {
     .requiredOption('--revisions <range>', 'the revisions to undo: A..B or A', parseClosedRange)
     .option('--endpoints <urls>', "client URLs of the cluster (default: the current source's)")
     .option('--apply', 'write the keys; one that has changed since is left alone')
+    .addOption(new Option('--dry-run', 'only print the plan (the default)').conflicts('apply'))
     .option(
       '--allow-cluster <id>',
       'accept this cluster ID, in hex, as the successor of the cluster that made the writes',
@@ -103,8 +104,8 @@ function endpointsOf({ endpoints }: UndoFlags, { config }: Context): readonly st
 }
 
 /** With an open end, a repeated undo would include its own writes and everything else since. */
-function parseClosedRange(text: string): Interval {
-  const revisions = parseRevisions(text);
+function parseClosedRange(text: string, previous?: Interval): Interval {
+  const revisions = parseRevisions(text, previous);
   if (revisions.from > 0 && Number.isFinite(revisions.to)) return revisions;
   throw new InvalidArgumentError('must name both ends, as in 4711..5002.');
 }

@@ -1,3 +1,4 @@
+import { SyncerError } from '../base/errors/errors.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import type { Change, StateReader } from '../base/model/changes.ts';
 import { describeRequest } from '../etcd/wire/describe.ts';
@@ -52,17 +53,21 @@ export async function* listHistory(
   workspace: Workspace,
 ): AsyncGenerator<ListItem> {
   if (filter.times !== undefined) requireTimes(timelines);
+  let isCovered = false;
   for (const timeline of timelines) {
     yield { kind: 'timeline', timeline };
     const base = baseFor(timeline, filter);
     if (base !== undefined) {
       await using replay = await Replay.open(timeline, base, workspace);
       yield* listEntries(timeline, replay, filter);
-      const { uncertain } = replay;
+      const { uncertain, state } = replay;
+      isCovered ||= filter.times !== undefined || state.revision >= (filter.revisions?.from ?? 0);
       if (uncertain.count > 0) yield { kind: 'uncertain', timeline, uncertain };
     }
     if (timeline.endsInGap) yield { kind: 'gap', timeline };
   }
+  if (!isCovered)
+    throw new SyncerError('HISTORY_RANGE', 'no timeline covers the requested revisions or times');
 }
 
 /** Returns the newest base before all entries that can pass the filter; undefined if none can. */

@@ -42,6 +42,9 @@ test('entries that were replaced or never committed are not history', async () =
   await recording.append([put('c'), put('pending')], { after: 2, term: 2, commit: 3 });
   await recording.close();
   expect(await recording.list()).toEqual(['2 a', '3 b', '4 c']);
+  await expect(recording.list({ revisions: { from: 5, to: 9 } })).rejects.toThrow(
+    'no timeline covers',
+  );
 });
 
 test('a timeline survives trimming and restarts, but not a new log with the same indexes', async () => {

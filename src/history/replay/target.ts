@@ -68,15 +68,18 @@ export function requireUnique(
   position: Position,
 ): void {
   const { kind, at } = position;
-  const rival = timelines.find(({ id, start, bases, lastIndex }) => {
-    const newest = bases.at(-1) ?? start;
-    // An entry adds at most one revision.
-    const highest = newest[kind] + Math.max(0, lastIndex - newest.index);
-    return id < chosen.id && chosen.start.index < lastIndex && start[kind] <= at && at <= highest;
-  });
+  const rival = timelines
+    .filter(({ id, lastIndex }) => id < chosen.id && chosen.start.index < lastIndex)
+    .find(each => each.start[kind] <= at && at <= upperBound(each, kind));
   if (rival === undefined) return;
   const text = `timelines ${rival.id} and ${chosen.id} may both have ${describe(position)}: choose one with --timeline, as \`etcd-syncer history\` shows them`;
   throw new SyncerError('HISTORY_RANGE', text);
+}
+
+/** Bounds a timeline's last position without a replay: an entry adds at most one revision. */
+export function upperBound({ start, bases, lastIndex }: Timeline, kind: Position['kind']): number {
+  const newest = bases.at(-1) ?? start;
+  return newest[kind] + Math.max(0, lastIndex - newest.index);
 }
 
 export function requireTimes(timelines: readonly Timeline[]): void {
