@@ -18,7 +18,7 @@ export function* textLines(item: ListItem, style: ListStyle): Generator<string> 
   if (item.kind === 'entry') yield* entryText(item, style);
   else if (item.kind === 'uncertain') yield* describeUncertainty(item.uncertain);
   else if (item.kind === 'gap')
-    yield 'Gap: this timeline has ended. Writes from here to the next one are missing.\n';
+    yield 'Gap: this timeline has ended. Any writes before the next one are missing.\n';
   else {
     const { timeline, cluster_id, from_revision, from, to } = windowOf(item.timeline);
     const period = from === undefined ? '' : `, ${from} to ${to}`;

@@ -23,7 +23,7 @@ import { planLines, resultLines, undoJson } from './undo-report.ts';
 
 interface UndoFlags extends InputFlags, KeyFlags {
   readonly revisions: Interval;
-  readonly endpoints?: string;
+  readonly endpoints: string;
   readonly allowCluster?: bigint;
   readonly apply?: boolean;
 }
@@ -31,7 +31,7 @@ interface UndoFlags extends InputFlags, KeyFlags {
 const EXAMPLES = `
 Examples:
   etcd-syncer undo --data-dir=/var/lib/etcd-syncer --revisions=4711 --endpoints=10.0.0.1:2379
-  etcd-syncer undo --config=/etc/etcd-syncer/config.yaml --revisions=4711..5002 --prefix=/app/ --apply`;
+  etcd-syncer undo --config=config.yaml --revisions=4711..5002 --prefix=/app/ --endpoints=10.0.0.1:2379 --apply`;
 
 export function undoCommand(parent: Command): void {
   const command = parent
@@ -40,7 +40,8 @@ export function undoCommand(parent: Command): void {
       'take back the writes of some revisions in the live cluster; only plans without --apply',
     )
     .requiredOption('--revisions <range>', 'the revisions to undo: A..B or A', parseClosedRange)
-    .option('--endpoints <urls>', "client URLs of the cluster (default: the current source's)")
+    // There is no default, because after a promotion --source-endpoints names the wrong cluster.
+    .requiredOption('--endpoints <urls>', 'client URLs of the cluster that clients use now')
     .option('--apply', 'write the keys; one that has changed since is left alone')
     .addOption(new Option('--dry-run', 'only print the plan (the default)').conflicts('apply'))
     .option(
@@ -59,7 +60,7 @@ async function runUndo(flags: UndoFlags, input: HistoryInput): Promise<void> {
   const { revisions, allowCluster, apply = false, json } = flags;
   const logger = stderrLogger(config);
   const context = contextOf(config, logger);
-  const endpoints = endpointsOf(flags, context);
+  const endpoints = endpointsOf(flags);
   const timeline = timelineFor(timelines, revisions);
   const clusterId = allowCluster ?? timeline.clusterId;
   await requireCluster(context, endpoints, clusterId);
@@ -96,11 +97,10 @@ async function requireCluster(
 }
 
 /** Not a parser for commander, whose message would repeat a URL with a password in it. */
-function endpointsOf({ endpoints }: UndoFlags, { config }: Context): readonly string[] {
-  const parsed = list(endpoint).safeParse(endpoints?.split(',') ?? config.sourceEndpoints);
-  if (parsed.success && parsed.data.length > 0) return parsed.data;
-  const problem = parsed.error?.issues[0]?.message ?? 'is required';
-  throw new SyncerError('CONFIG_INVALID', `--endpoints ${problem}`);
+function endpointsOf({ endpoints }: UndoFlags): readonly string[] {
+  const parsed = list(endpoint).safeParse(endpoints.split(','));
+  if (parsed.success) return parsed.data;
+  throw new SyncerError('CONFIG_INVALID', `--endpoints ${parsed.error.issues[0]?.message}`);
 }
 
 /** With an open end, a repeated undo would include its own writes and everything else since. */

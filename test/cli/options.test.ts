@@ -85,7 +85,7 @@ test('a command ignores the flags of other commands with a warning, and omits th
 const ADD_COMMANDS = await Promise.all(Object.values(COMMANDS).map(load => load()));
 const WITHOUT_SETTINGS = ['explain', 'version', 'completion', 'snapshot inspect'];
 const REQUIRED_WORDS: Readonly<Record<string, readonly string[]>> = {
-  undo: ['--revisions=2'],
+  undo: ['--revisions=2', '--endpoints=127.0.0.1:1'],
   restore: ['--out=restored.db'],
   'auth settle': ['alice'],
   completion: ['bash'],

@@ -62,7 +62,7 @@ test('a timeline survives trimming and restarts, but not a new log with the same
   expect((await recording.list()).join()).toBe('2 a,3 b,4 c,5 d,gap,2 x,3 y,4 z');
   expect(await rowsOf(await recording.restore(LATEST))).toEqual(['2+x', '3+y', '4+z']);
   await expect(recording.restore({ kind: 'revision', at: 3 })).rejects.toThrow(
-    'timelines 1 and 2 may both',
+    'revision 3 is ambiguous',
   );
   await expect(recording.restore({ kind: 'revision', at: 9 })).rejects.toThrow(
     /after the end.*revision 4/,

@@ -98,11 +98,12 @@ test('in replica mode, the history outlives a switchover and follows the new sou
   const later = await write(pair.b, 'del', 'key-1');
   await untilRecorded(instance, 2);
 
-  expect(await pair.succeed(instance, 'undo', `--revisions=${later}`, '--apply')).toContain(
+  const atB = [`--endpoints=${pair.b.endpoints}`, '--apply'];
+  expect(await pair.succeed(instance, 'undo', `--revisions=${later}`, ...atB)).toContain(
     '1 restored',
   );
   const allow = `--allow-cluster=${(await headerOf(pair.b)).id}`;
-  const undo = ['undo', `--revisions=${earlier}`, '--apply'];
+  const undo = ['undo', `--revisions=${earlier}`, ...atB];
   expect((await pair.run(instance, ...undo)).output).toContain(allow);
   expect(await pair.succeed(instance, ...undo, allow)).toContain('1 reverted');
   expect(await pair.b.etcdctl(['get', 'first'])).toContain('good');

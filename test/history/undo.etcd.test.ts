@@ -1,3 +1,4 @@
+import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
@@ -98,10 +99,12 @@ test("from a member's WAL, an undo that was killed can be repeated", async () =>
     `--endpoints=${source.endpoints}`,
     '--apply',
   ];
-  await using killed = new Program([...undo, `--work-dir=${source.members[0]?.dataDir}`]);
+  const workDir = source.members[0]?.dataDir ?? '';
+  await using killed = new Program([...undo, `--work-dir=${workDir}`]);
   await until(async () => (await write(source, 'get', 'any')) > revision, 'the first write');
   await killed.kill();
-  await succeed(...undo);
+  await succeed(...undo, `--work-dir=${workDir}`);
+  expect(readdirSync(workDir)).toEqual(['member']);
   expect(await readContents(source.endpoints)).toEqual(good);
   expect(await write(source, 'get', bulkKey(0))).toBe(revision + 1_500);
 });

@@ -25,7 +25,7 @@ export const SOURCE_OPTIONS = {
     default: [],
     placeholder: '<urls>',
     help: 'client URLs of the source; with --source=raft they are used to discover its members and for --join; with --source=zookeeper, the quorum ports of all servers: host, host:2888 or host:2888:3888',
-    commands: COMMANDS_USING.sourceClient,
+    commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },
   sourceClientEndpoints: {

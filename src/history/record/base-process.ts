@@ -49,7 +49,11 @@ async function importSnapshot(
   return { index, revision };
 }
 
-setPriority(constants.priority.PRIORITY_LOW);
+try {
+  setPriority(constants.priority.PRIORITY_LOW);
+} catch {
+  // A sandbox may forbid the call. The base is then made at normal priority.
+}
 limitHeapGrowth();
 // The parent decides when this process ends, even if a signal goes to the whole service.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2']) process.on(signal, () => undefined);

@@ -24,7 +24,7 @@ export async function rawTimeline(
   const [start] = bases;
   if (start === undefined) {
     const beginning = log.isRestored ? 'with a restored backup' : `after entry ${log.baseIndex}`;
-    const text = `the log in ${log.path} begins ${beginning}: add --snapshot with a backup that was taken since then, and before the bad write`;
+    const text = `there is no recorded history to read, and the log in ${log.path} begins ${beginning}: add --snapshot with a backup that was taken since then, and before the bad write`;
     throw new SyncerError('HISTORY_NO_BASE', text);
   }
   const { clusterId, lastIndex, commit } = log;

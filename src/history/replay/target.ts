@@ -59,7 +59,7 @@ export async function locate(timelines: readonly Timeline[], target: Target): Pr
 }
 
 /**
- * Throws HISTORY_RANGE if an older timeline may have the same position with other data. A source
+ * Throws HISTORY_RANGE if another timeline may have the same position with other data. A source
  * that was restored or replaced counts its entries from the start, and may reuse revisions.
  */
 export function requireUnique(
@@ -68,11 +68,13 @@ export function requireUnique(
   position: Position,
 ): void {
   const { kind, at } = position;
-  const rival = timelines
-    .filter(({ id, lastIndex }) => id < chosen.id && chosen.start.index < lastIndex)
-    .find(each => each.start[kind] <= at && at <= upperBound(each, kind));
+  const rival = timelines.find(other => {
+    if (other.id > chosen.id) return other.start.index < chosen.lastIndex;
+    const mayHaveIt = other.start[kind] <= at && at <= upperBound(other, kind);
+    return other.id < chosen.id && chosen.start.index < other.lastIndex && mayHaveIt;
+  });
   if (rival === undefined) return;
-  const text = `timelines ${rival.id} and ${chosen.id} may both have ${describe(position)}: choose one with --timeline, as \`etcd-syncer history\` shows them`;
+  const text = `${describe(position)} is ambiguous, because the source was restored or replaced between timelines ${rival.id} and ${chosen.id}: choose with --timeline, as \`etcd-syncer history\` shows them`;
   throw new SyncerError('HISTORY_RANGE', text);
 }
 

@@ -1,11 +1,14 @@
 import { rmSync } from 'node:fs';
-import { mkdtemp, stat } from 'node:fs/promises';
+import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
+import { hostname } from 'node:os';
 import { join } from 'node:path';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { diskSpaceShortage } from '../../base/util/files.ts';
 import { listTimelines, unlessMissing } from '../store/layout.ts';
 import { databaseBytes, reserveBytes } from '../store/retention.ts';
 
+/** A folder's name goes on with the ID of its process. */
+const PREFIX = `etcd-syncer-replay-${process.getuid?.()}@${hostname()}@`;
 /** Too short for a replay to use up the margin of `diskSpaceShortage`. */
 const SPACE_CHECK_MS = 200;
 
@@ -42,7 +45,11 @@ export class Workspace implements Disposable {
 
   static async create(options: WorkspaceOptions): Promise<Workspace> {
     try {
-      return new Workspace(await mkdtemp(join(options.parent, 'etcd-syncer-replay-')), options);
+      await removeAbandoned(options.parent);
+      return new Workspace(
+        await mkdtemp(join(options.parent, `${PREFIX}${process.pid}-`)),
+        options,
+      );
     } catch (cause) {
       const text = `could not create a temporary folder: ${errorText(cause)}`;
       throw new SyncerError('HISTORY_WORK_DIR', text, {}, { cause });
@@ -84,4 +91,19 @@ export class Workspace implements Disposable {
   }
 
   readonly #remove = (): void => rmSync(this.dir, { recursive: true, force: true });
+}
+
+/** Deletes the folders that this user's killed commands have left. */
+async function removeAbandoned(parent: string): Promise<void> {
+  for (const name of (await readdir(parent)).filter(each => each.startsWith(PREFIX)))
+    if (hasExited(Number.parseInt(name.slice(PREFIX.length), 10)))
+      await rm(join(parent, name), { recursive: true, force: true });
+}
+
+function hasExited(pid: number): boolean {
+  try {
+    return !process.kill(pid, 0);
+  } catch (error) {
+    return systemCode(error) === 'ESRCH';
+  }
 }
