@@ -136,15 +136,16 @@ export class Election {
 
   /**
    * Counts a vote. No other candidate uses this term, so `refused` means that a majority has
-   * entries that the candidate lacks. Those members have not cast their vote, and can be asked
-   * again.
+   * responded, and that too many members have entries that the candidate lacks for it to win. Those
+   * members have not cast their vote, and can be asked again.
    */
   recordVote({ from, term, reject }: Message): 'won' | 'refused' | undefined {
     if (term !== this.#term) return undefined;
     this.#votes.set(from, !reject);
     const votes = [...this.#votes.values()];
     if (this.isMajority(votes.filter(Boolean).length)) return 'won';
-    if (!this.isMajority(votes.filter(isGranted => !isGranted).length)) return undefined;
+    const canWin = this.isMajority(this.#size - votes.filter(isGranted => !isGranted).length);
+    if (canWin || !this.isMajority(votes.length)) return undefined;
     this.#votes.clear();
     return 'refused';
   }
