@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { decodeConfChange } from '../../src/etcd/wire/conf-change.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
-import { EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
+import { type Entry, EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { encodeRemoval, LeadershipTransfer } from '../../src/replica/core/leadership-transfer.ts';
 
 const SELF = 9n;
@@ -11,7 +11,7 @@ function newTransfer(others: readonly bigint[] = [], size = 3): LeadershipTransf
   const requestId = () => 77n;
   return new LeadershipTransfer({
     id: SELF,
-    size,
+    voters: Array.from({ length: size }, (_, i) => BigInt(i + 1)),
     others,
     end: END,
     term: 7,
@@ -41,6 +41,15 @@ describe('the last virtual member during a promotion', () => {
     expect(proposal).toMatchObject({ type: MessageType.Prop, to: 1n, term: 0 });
     const change = decodeConfChange(proposal?.entries[0]?.data ?? new Uint8Array(0));
     expect(change).toMatchObject({ id: 77n, type: 1, nodeId: SELF });
+  });
+
+  test('acknowledges entries again once one of two real members has been removed', () => {
+    const last = newTransfer([], 2);
+    const removal = { ...NO_OP, type: EntryType.ConfChange, data: encodeRemoval(2n, 1n) };
+    const append = (index: number, entry: Entry) =>
+      last.step(from(1n, { type: MessageType.App, index, commit: index, entries: [entry] }), 0);
+    expect(append(50, removal)).toMatchObject([{ index: 50 }]);
+    expect(append(51, { ...NO_OP, index: 52 })).toMatchObject([{ index: 52 }]);
   });
 
   test('first removes the other virtual members, one at a time', () => {

@@ -19,8 +19,8 @@ const BATCH_BYTES = 1024 * 1024;
 export interface LeadershipTransferOptions {
   /** The last virtual member. */
   readonly id: bigint;
-  /** The number of real members. */
-  readonly size: number;
+  /** The real members that vote. */
+  readonly voters: readonly bigint[];
   /**
    * The last entry of etcd-syncer's log for the standby. A candidate must have it to get a vote.
    */
@@ -67,6 +67,8 @@ export class LeadershipTransfer {
   /** Client writes that arrived while there was no leader. */
   readonly #held = new HeldRequests<Entry>();
   readonly #others: Set<bigint>;
+  /** An operator can remove one as soon as they have a leader. */
+  readonly #voters: Set<bigint>;
   /** Uncommitted removals received from the leader, by log index. */
   readonly #removals = new Map<number, bigint>();
   /** A leader that has committed this index lists no other virtual member. */
@@ -77,6 +79,7 @@ export class LeadershipTransfer {
     this.#term = options.term;
     this.#last = options.end;
     this.#others = new Set(options.others);
+    this.#voters = new Set(options.voters);
   }
 
   /** Holds client writes until they can be proposed to the next leader. */
@@ -149,7 +152,8 @@ export class LeadershipTransfer {
    * so it then acknowledges only what is committed.
    */
   #acknowledge({ index, entries, commit }: Message): number {
-    const { size, successor } = this.#options;
+    const { successor } = this.#options;
+    const { size } = this.#voters;
     if (successor !== undefined || this.#others.size === 0)
       this.#aloneFrom ??= Math.max(index, commit);
     const isSpare = size % 2 === 0 && this.#aloneFrom !== undefined && commit >= this.#aloneFrom;
@@ -159,7 +163,7 @@ export class LeadershipTransfer {
 
   /** An acknowledgement of later entries would still count once the last other member is removed. */
   get #lastNeededIndex(): number {
-    const isLast = this.#options.size % 2 === 0 && this.#others.size === 1;
+    const isLast = this.#voters.size % 2 === 0 && this.#others.size === 1;
     const removal = [...this.#removals].find(([, member]) => isLast && this.#others.has(member));
     return removal?.[0] ?? Number.POSITIVE_INFINITY;
   }
@@ -184,6 +188,7 @@ export class LeadershipTransfer {
     for (const [index, member] of this.#removals) {
       if (index > commit) continue;
       this.#removals.delete(index);
+      this.#voters.delete(member);
       if (this.#others.delete(member)) this.#requestedMs = Number.NEGATIVE_INFINITY;
     }
   }

@@ -264,7 +264,7 @@ export class StandbyNode {
     const term = isLeading ? this.leader.term : 0;
     this.#leadershipTransfer = new LeadershipTransfer({
       id,
-      size: this.leader.voters.length,
+      voters: this.leader.voters.map(voter => voter.id),
       others: departing(),
       end,
       term,
