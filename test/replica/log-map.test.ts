@@ -1,6 +1,10 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { encodeAddition } from '../../src/etcd/wire/conf-change.ts';
+import { EntryType } from '../../src/etcd/wire/types.ts';
+import { encodeRemoval } from '../../src/replica/core/leadership-transfer.ts';
 import { LogMap } from '../../src/replica/core/log-map.ts';
+import { isAddedBy } from '../../src/replica/core/member-change.ts';
 import {
   leadershipOf,
   nextLeadership,
@@ -135,4 +139,18 @@ describe('terms', () => {
   test('terms are capped below the highest that a standby member accepts', () => {
     expect(() => nextLeadership(2 ** 48 - 1, 0)).toThrow(RangeError);
   });
+});
+
+test('the log shows a new member from its addition until its removal', () => {
+  const peerUrls = ['http://127.0.0.1:2380'];
+  const member = { id: 5n, name: '', peerUrls, clientUrls: [], isLearner: true };
+  const append = (log: LogMap, data: Uint8Array): LogMap =>
+    log.with(log.next(log.lastTerm + 1, [data], 40, EntryType.ConfChange));
+  const added = append(
+    LogMap.afterSnapshot({ index: 100, term: 7 }, 40),
+    encodeAddition(member, 1n),
+  );
+  expect(isAddedBy(added.changes, 5n)).toBe(true);
+  expect(isAddedBy(added.changes, 6n)).toBe(false);
+  expect(isAddedBy(append(added, encodeRemoval(5n, 2n)).changes, 5n)).toBe(false);
 });

@@ -199,6 +199,11 @@ export class Leader {
     return this.#logMap?.lastChangeIndex ?? 0;
   }
 
+  /** See `LogMap.changes`. */
+  get changes(): readonly Uint8Array[] {
+    return this.#logMap?.changes ?? [];
+  }
+
   /** Returns the index of an entry that was passed to `add`; undefined until it is in the log. */
   indexOf(data: Uint8Array): number | undefined {
     return this.#logMap?.indexOf(data);

@@ -94,6 +94,11 @@ export class LogMap {
     return this.#spans.length;
   }
 
+  /** The encoded membership changes, oldest first. */
+  get changes(): readonly Uint8Array[] {
+    return this.#spans.flatMap(({ type, own }) => (type === EntryType.ConfChange ? own : []));
+  }
+
   get lastTerm(): number {
     return this.#last.term;
   }

@@ -195,6 +195,14 @@ export function withChange(
   return [...members, { id, name: '', peerUrls, clientUrls: [], isLearner }];
 }
 
+/** True if the encoded changes add the member, and do not remove it. */
+export function isAddedBy(changes: readonly Uint8Array[], id: bigint): boolean {
+  const kinds = changes
+    .map(decodeMemberChange)
+    .flatMap(change => (typeof change !== 'string' && change.memberId === id ? change.kind : []));
+  return (kinds.includes('add') || kinds.includes('add-learner')) && !kinds.includes('remove');
+}
+
 export function encodeLearnerPromotion(nodeId: bigint, requestId: bigint): Uint8Array {
   const context = new TextEncoder().encode(`{"id":${nodeId},"isPromote":true}`);
   return encodeConfChange({ id: requestId, type: ConfChangeType.AddNode, nodeId, context });

@@ -3,6 +3,7 @@ import { Condition } from '../../base/util/condition.ts';
 import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Leader } from '../core/leader.ts';
 import { FIRST_RETRY_MS, LeadershipTransfer } from '../core/leadership-transfer.ts';
+import { isAddedBy } from '../core/member-change.ts';
 import { ReadResponses } from '../core/read-responses.ts';
 import type {
   Claim,
@@ -100,7 +101,11 @@ export class StandbyNode {
       holdsTakeover,
       random: Math.random,
     });
-    this.#runs = new RunReader(options);
+    this.#runs = new RunReader({
+      ...options,
+      // After a takeover, the members may not have applied an addition that is in the log.
+      isMember: member => options.isMember(member) || isAddedBy(this.leader.changes, member),
+    });
     this.#snapshots = new SnapshotSupply(options, this.leader, {
       stepped: this.stepped,
       handleReady: ready => this.#handleReady(ready),
