@@ -66,8 +66,11 @@ async function receiveMessage(member: ModelMember, { request, body }: Exchange):
   const url = request.headers['x-peerurls'];
   if (url) member.transport.addRemote(message.from, url);
   if (member.membership.removed.has(message.from)) return REMOVED;
-  if (message.type === MessageType.Prop) await member.requests.until(() => member.hasLeader);
-  member.transport.receive(message);
+  if (message.type === MessageType.Prop) {
+    await member.requests.until(() => member.hasLeader);
+    // node.Step returns only once raft has taken the proposal, so a lost one gets no response.
+    await new Promise<void>(resolve => member.transport.receive(message, resolve));
+  } else member.transport.receive(message);
   return [204];
 }
 

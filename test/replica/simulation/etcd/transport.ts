@@ -101,8 +101,11 @@ export class MemberTransport {
   }
 
   /** Passes on a message from etcd-syncer. */
-  receive(message: ModelMessage): void {
-    this.#disturb(message, () => this.#member.receive(message));
+  receive(message: ModelMessage, onReceived?: () => void): void {
+    this.#disturb(message, () => {
+      this.#member.receive(message);
+      onReceived?.();
+    });
   }
 
   /** Resolves when the transfer has ended, whatever its outcome. */
