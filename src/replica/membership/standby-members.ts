@@ -218,12 +218,17 @@ export class StandbyMembers {
     return { at, clusterId, members: members.filter(member => member !== learner), learner };
   }
 
-  async #findOwnLearner(members: readonly Member[]): Promise<Member | undefined> {
+  /** Returns the peer URLs of every instance's learner. */
+  async learnerUrls(): Promise<readonly string[]> {
     const { config } = this.#context;
+    const ofOthers = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
+    return [...advertiseUrls(config), ...ofOthers];
+  }
+
+  async #findOwnLearner(members: readonly Member[]): Promise<Member | undefined> {
     const learners = members.filter(member => member.isLearner && !hasPublished(member));
     if (learners.length === 0) return undefined;
-    const ofOtherInstances = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
-    const urls = [...advertiseUrls(config), ...ofOtherInstances];
+    const urls = await this.learnerUrls();
     return learners.find(learner => isOwnLearner(learner) || isOwn(learner, urls));
   }
 

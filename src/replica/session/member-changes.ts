@@ -139,6 +139,8 @@ export class MemberChanges {
       leader.members.some(each => each.id === id && each.match >= commit);
     if (performance.now() >= deadlineMs) throw refused(BUSY);
     const isRetirement = await this.#retiresInstance(change);
+    // A process that has missed a switchover takes the standby for the source, and tries to join it.
+    const learnerUrls = await members.learnerUrls();
     for (;;) {
       this.#requireReplicating();
       await members.confirm();
@@ -147,7 +149,7 @@ export class MemberChanges {
         : nextChangeStep(change, this.#cluster, isInSync);
       if (step.kind === 'refuse') throw refused(step.reason);
       if (step.kind === 'conflict') return this.#answerConflict(change, data);
-      this.#requireUsable(change);
+      this.#requireUsable(change, learnerUrls);
       if (step.kind === 'apply') return await this.#apply(change, data);
       if (step.kind === 'add-virtual') await this.#addVirtual();
       else if (step.kind === 'erase-name')
@@ -165,9 +167,10 @@ export class MemberChanges {
     return (await findOwners(this.#context, http, this.#cluster, signal))[position] === undefined;
   }
 
-  #requireUsable({ kind, memberId, peerUrls }: MemberChange): void {
+  #requireUsable({ kind, memberId, peerUrls }: MemberChange, learnerUrls: readonly string[]): void {
     const { config } = this.#context;
-    if (peerUrls.some(url => hasUrl(offeredUrls(config, this.#cluster), url)))
+    const ownUrls = [...offeredUrls(config, this.#cluster), ...learnerUrls];
+    if (peerUrls.some(url => hasUrl(ownUrls, url)))
       throw refused('etcd-syncer itself listens at that peer URL');
     const isNew = kind === 'add' || kind === 'add-learner';
     if (isNew && config.forwardWrites && sharesIdSuffix(memberId, this.#parts.sourceMembers()))
