@@ -107,16 +107,24 @@ export class ClientPorts implements Disposable {
   }
 
   async #probe({ id }: Member, url: string, tls: TlsSource): Promise<ClientPort> {
-    const metrics = (): Promise<MemberMetrics> => MemberMetrics.fetch(url, tls);
+    const fail = (error: unknown): Promise<never> => Promise.reject(this.#asMemberError(error));
+    const metrics = (): Promise<MemberMetrics> => MemberMetrics.fetch(url, tls).catch(fail);
     // From this host, an advertised URL may lead to a different server, which must not receive
     // the password.
     if ((await metrics()).memberId !== id) throw new Error(`${url} leads to another server`);
     return {
       metrics,
-      get: (path, signal) => openStream(url, { path, tls, signal }),
-      json: (path, signal) => call(url, { path, tls, signal }),
+      get: (path, signal) => openStream(url, { path, tls, signal }).catch(fail),
+      json: (path, signal) => call(url, { path, tls, signal }).catch(fail),
       connect: () => this.#connect(url, tls),
     };
+  }
+
+  /** The HTTP client's own code means that etcd-syncer is unreachable, and is not retried. */
+  #asMemberError(cause: unknown): unknown {
+    if (!(cause instanceof SyncerError && cause.code === 'STATUS_UNREACHABLE')) return cause;
+    const code = this.#options.isSource ? 'SOURCE_UNREACHABLE' : 'STANDBY_UNREACHABLE';
+    return new SyncerError(code, cause.message, cause.details, { cause });
   }
 
   #connect(url: string, tls: TlsSource): EtcdClient {

@@ -1,4 +1,6 @@
 import assert from 'node:assert';
+import { encodeAddition } from '../../../src/etcd/wire/conf-change.ts';
+import { EntryType } from '../../../src/etcd/wire/types.ts';
 import { STEPS, untilAdopted, writeDuring } from './adoption.ts';
 import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
@@ -102,6 +104,29 @@ export const SCENARIOS = {
     assert(await untilAdopted(world), 'the adoption was refused');
     await operator.converge();
     assert.equal(crashPoints.size, 0);
+  },
+
+  'member-crash-before-adoption': async (world: World): Promise<void> => {
+    const operator = new Operator(world);
+    world.populate({ sourceSize: 1, standbySize: 1, instances: 1, adopts: true });
+    const member = world.dice.pick(world.clusters[1].members);
+    const faults = new Faults(world, operator, []);
+    world.once('before listing v2 keys', member, () => faults.crashMember(member, 500));
+    assert(await untilAdopted(world), 'the adoption was refused');
+    await operator.converge();
+  },
+
+  'own-learner-at-standby': async (world: World): Promise<void> => {
+    const operator = new Operator(world);
+    world.populate({ sourceSize: 1, standbySize: 1, instances: 1, mayGrow: true });
+    await operator.converge();
+    const member = world.dice.pick(world.clusters[1].members);
+    const { members } = world.dice.pick(world.clusters[0].members).membership;
+    const learner = world.dice.pick([...members.values()].filter(({ isLearner }) => isLearner));
+    const encode = (id: bigint): Uint8Array => encodeAddition({ ...learner, id: 0x1234n }, id);
+    member.after(0, () => void member.requests.submit(EntryType.ConfChange, encode));
+    await world.sleep(3_000);
+    assert.equal(member.membership.members.size, 3);
   },
 
   'write-during-adoption': async (world: World): Promise<void> => {

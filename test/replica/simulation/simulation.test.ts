@@ -38,6 +38,8 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'only-member-replaced':
     'the standby is found after its only member was replaced between two polls',
   'crash-during-adoption': 'one of two instances adopts a cluster, despite a crash at each step',
+  'member-crash-before-adoption': 'an adoption waits for a member that crashes during its checks',
+  'own-learner-at-standby': "the standby refuses to add etcd-syncer's own learner",
   'write-during-adoption': 'a write rolls an adoption back, even if the data directory is lost',
   'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
   'release-before-claim':

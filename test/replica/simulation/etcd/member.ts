@@ -113,7 +113,10 @@ export class ModelMember extends Host {
     this.every(TICK_MS, () => this.#tick());
     this.after(0, () => {
       serve(PEER_PORT, exchange => handlePeerRequest(this, exchange));
-      serve(CLIENT_PORT, exchange => handleClientRequest(this, exchange));
+      serve(CLIENT_PORT, exchange => {
+        if (exchange.request.url === '/v2/keys/') this.#world.note('before listing v2 keys', this);
+        return handleClientRequest(this, exchange);
+      });
       void this.requests.publish();
     });
   }
