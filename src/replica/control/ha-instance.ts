@@ -77,7 +77,8 @@ export class HaInstance implements Instance {
     this.#instances = instances;
     this.#http = parts.standbyPeers.http;
     const file = config.dataDir.learnerUrls;
-    this.#finder = new InstanceFinder({ http: this.#http, file, logger });
+    const knowsLearner = (): boolean => this.#summary?.learner !== undefined;
+    this.#finder = new InstanceFinder({ http: this.#http, file, knowsLearner, logger });
     this.#follower = new FeedFollower(context, parts.storage, parts.sourceId);
   }
 

@@ -12,6 +12,8 @@ interface InstanceFinderOptions {
   /** A client for the standby's peer ports. */
   readonly http: PeerHttp;
   readonly file: AtomicFile<LearnerUrls>;
+  /** True if the leader's record names the last active instance's learner. */
+  readonly knowsLearner: () => boolean;
   readonly logger: Logger;
 }
 
@@ -63,11 +65,14 @@ export class InstanceFinder {
     }
   }
 
-  /** An instance may have to remove another's learner after both have been restarted. */
+  /**
+   * An instance may have to remove another's learner after both have been restarted. An adoption
+   * discards the leader's record and the others' virtual members, so only this file identifies it then.
+   */
   async #saveLearnerUrls(urls: readonly string[]): Promise<void> {
-    const { file } = this.#options;
+    const { file, knowsLearner } = this.#options;
     const known = (await file.read()) ?? {};
     const latest = urls.map(url => [url, this.#found.get(url)?.learnerUrls ?? known[url] ?? []]);
-    await file.writeIfChanged(Object.fromEntries(latest));
+    await file.writeIfChanged({ ...(!knowsLearner() && known), ...Object.fromEntries(latest) });
   }
 }
