@@ -1,12 +1,29 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { hasUrl } from '../../sources/raft/source-members.ts';
-import type { StandbyCluster } from './standby-cluster.ts';
+import { hasPublished } from './attributes.ts';
+import { isVirtual, type StandbyCluster } from './standby-cluster.ts';
 
 /* Under --ha, each instance owns the virtual members at its --standby-advertise-peer-urls. */
 
 export function isOwn({ peerUrls }: Member, ownUrls: readonly string[]): boolean {
   return peerUrls.some(url => hasUrl(ownUrls, url));
+}
+
+/**
+ * Returns the servers of this instance's standby if all have started without data, and otherwise
+ * none. They cannot publish their client URLs until they are seeded.
+ *
+ * @param isAlone false under --ha, where only names identify the other instances' virtual members
+ */
+export function unseededServers(
+  members: readonly Member[],
+  ownUrls: readonly string[],
+  isAlone: boolean,
+): readonly Member[] {
+  const own = members.filter(member => isOwn(member, ownUrls));
+  if (members.some(hasPublished) || !own.some(member => isAlone || isVirtual(member))) return [];
+  return members.filter(member => !(own.includes(member) || isVirtual(member)));
 }
 
 /** Returns the member that an instance leads as. Throws STANDBY_MEMBERS if it has none. */

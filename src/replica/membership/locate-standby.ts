@@ -1,17 +1,19 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, type Side, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
-import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
+import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { listMembers } from '../../sources/raft/source-members.ts';
 import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { hasPublished } from '../cluster/attributes.ts';
+import { unseededServers } from '../cluster/own-members.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { readKnownClusters, standbyPeersOf } from '../records/direction.ts';
 import { isListed, urlsOf } from '../records/known-clusters.ts';
@@ -50,7 +52,10 @@ export async function locateStandby(context: Context): Promise<string[]> {
   const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
   if (new Set(views.map(({ clusterId }) => clusterId)).size > 1)
     throw new SyncerError('CONFIG_INVALID', '--dest-endpoints lists members of different clusters');
-  const urls = urlsOf(views.flatMap(({ members }) => members).filter(hasPublished), 'peerUrls');
+  const urls = urlsOf(
+    views.flatMap(view => serversIn(view, context.config)),
+    'peerUrls',
+  );
   if (urls.length > 0) return urls;
   const reasons = results.map(each => ('reason' in each ? errorText(each.reason) : 'no peer URLs'));
   const text = `could not list the members at --dest-endpoints (${reasons.join('; ')}). If that is a proxy, or a standby without a leader, set --standby-peers to the members' peer URLs`;
@@ -75,6 +80,11 @@ export function maySendSourceLogin(config: Config): boolean {
 
 function isSecure(url: string): boolean {
   return url.startsWith('https:');
+}
+
+function serversIn({ members }: ClusterView, config: Config): readonly Member[] {
+  const ownUrls = [...standbyAdvertiseUrls(config), ...switchoverAdvertiseUrls(config)];
+  return [...members.filter(hasPublished), ...unseededServers(members, ownUrls, !config.ha)];
 }
 
 /** A login comes last, because it needs a leader. Once seeded, a standby has the source's users. */
@@ -110,7 +120,8 @@ async function listAs(
 
 /**
  * A member that has started without a leader serves only its peer port, which by convention follows
- * a client port such as 2379. The response counts only if it lists the endpoint.
+ * a client port such as 2379. The response counts only if it lists the endpoint or, while it has no
+ * client URLs, a virtual member of this instance.
  */
 async function listAtUsualPeerPort(
   { config, logger }: Context,
@@ -124,7 +135,8 @@ async function listAtUsualPeerPort(
   using peers = await openPeerClient(files, logger);
   try {
     const view = await fetchMembers(peers.http, url);
-    return isListed(view.members, endpoint) ? view : undefined;
+    const isUnseeded = serversIn(view, config).some(member => !hasPublished(member));
+    return isUnseeded || isListed(view.members, endpoint) ? view : undefined;
   } catch (error) {
     logger.debug({ url, reason: errorText(error) }, 'no member responds at the usual peer port');
     return undefined;
