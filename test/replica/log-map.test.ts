@@ -4,7 +4,11 @@ import { encodeAddition } from '../../src/etcd/wire/conf-change.ts';
 import { EntryType } from '../../src/etcd/wire/types.ts';
 import { encodeRemoval } from '../../src/replica/core/leadership-transfer.ts';
 import { LogMap } from '../../src/replica/core/log-map.ts';
-import { isAddedBy } from '../../src/replica/core/member-change.ts';
+import {
+  encodeLearnerPromotion,
+  isAddedBy,
+  withChangesUpTo,
+} from '../../src/replica/core/member-change.ts';
 import {
   leadershipOf,
   nextLeadership,
@@ -153,4 +157,16 @@ test('the log shows a new member from its addition until its removal', () => {
   expect(isAddedBy(added.changes, 5n)).toBe(true);
   expect(isAddedBy(added.changes, 6n)).toBe(false);
   expect(isAddedBy(append(added, encodeRemoval(5n, 2n)).changes, 5n)).toBe(false);
+});
+
+test("a snapshot's list has the changes up to its index, also those of an earlier session", () => {
+  const peerUrls = ['http://127.0.0.1:2380'];
+  const learner = { id: 5n, name: '', peerUrls, clientUrls: [], isLearner: true };
+  const voter = { ...learner, isLearner: false };
+  const own = [encodeAddition(learner, 1n), encodeLearnerPromotion(5n, 2n), encodeRemoval(5n, 3n)];
+  const log = LogMap.afterSnapshot({ index: 100, term: 7 }, 40);
+  const { changes } = new LogMap(log.with(log.next(8, own, 40, EntryType.ConfChange)).record);
+  const lists = [100, 101, 102, 103].map(index => withChangesUpTo([], changes, index));
+  expect(lists).toEqual([[], [learner], [voter], []]);
+  expect(withChangesUpTo([voter], changes, 101)).toEqual([voter]);
 });

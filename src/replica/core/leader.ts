@@ -200,7 +200,7 @@ export class Leader {
   }
 
   /** See `LogMap.changes`. */
-  get changes(): readonly Uint8Array[] {
+  get changes(): LogMap['changes'] {
     return this.#logMap?.changes ?? [];
   }
 

@@ -23,6 +23,12 @@ export interface Span {
   readonly source: number;
 }
 
+/** An encoded ConfChange, and its standby index. */
+export interface LoggedChange {
+  readonly index: number;
+  readonly data: Uint8Array;
+}
+
 /** The stored form of a log map. */
 export interface LogMapRecord {
   readonly base: Position;
@@ -94,9 +100,11 @@ export class LogMap {
     return this.#spans.length;
   }
 
-  /** The encoded membership changes, oldest first. */
-  get changes(): readonly Uint8Array[] {
-    return this.#spans.flatMap(({ type, own }) => (type === EntryType.ConfChange ? own : []));
+  /** The membership changes, oldest first. */
+  get changes(): readonly LoggedChange[] {
+    return this.#spans
+      .filter(({ type }) => type === EntryType.ConfChange)
+      .flatMap(({ first, own }) => own.map((data, i) => ({ index: first + i, data })));
   }
 
   get lastTerm(): number {

@@ -8,6 +8,7 @@ import {
 import { WireError } from '../../etcd/wire/cursor.ts';
 import type { ConfChange } from '../../etcd/wire/types.ts';
 import { quorumOf } from './adoption.ts';
+import type { LoggedChange } from './log-map.ts';
 import { MAX_ATTRIBUTES_BYTES } from './proposal.ts';
 
 /*
@@ -195,11 +196,32 @@ export function withChange(
   return [...members, { id, name: '', peerUrls, clientUrls: [], isLearner }];
 }
 
-/** True if the encoded changes add the member, and do not remove it. */
-export function isAddedBy(changes: readonly Uint8Array[], id: bigint): boolean {
+/** Returns the list after the log's changes up to `index`. It may include any of them already. */
+export function withChangesUpTo(
+  members: readonly Member[],
+  changes: readonly LoggedChange[],
+  index: number,
+): readonly Member[] {
+  return changes
+    .filter(change => change.index <= index)
+    .flatMap(decodeLogged)
+    .reduce(withChange, members);
+}
+
+/** Unlike a member's proposal, an entry of the log may be a promotion. */
+function decodeLogged({ data }: LoggedChange): readonly MemberChange[] {
+  const entry = decodeConfChange(data);
+  if (entry.type === ConfChangeType.AddNode && decodeConfChangeContext(entry.context).isPromote)
+    return [{ kind: 'promote', memberId: entry.nodeId, peerUrls: [] }];
+  const change = changeOf(entry);
+  return typeof change === 'string' ? [] : [change];
+}
+
+/** True if the changes add the member, and do not remove it. */
+export function isAddedBy(changes: readonly LoggedChange[], id: bigint): boolean {
   const kinds = changes
-    .map(decodeMemberChange)
-    .flatMap(change => (typeof change !== 'string' && change.memberId === id ? change.kind : []));
+    .flatMap(decodeLogged)
+    .flatMap(change => (change.memberId === id ? change.kind : []));
   return (kinds.includes('add') || kinds.includes('add-learner')) && !kinds.includes('remove');
 }
 

@@ -103,6 +103,10 @@ export class StandbyMembers {
     return this.#serverIds;
   }
 
+  get confirmedIndex(): number {
+    return this.#confirmedIndex;
+  }
+
   /** True if the log has a membership change that `cluster` may lack. */
   get isOutdated(): boolean {
     return this.#options.lastChangeIndex() > this.#confirmedIndex;

@@ -19,8 +19,8 @@ export interface SeederOptions {
   /** The snapshots on disk, whether sent by the source's leader or downloaded by `save`. */
   readonly snapshots: PendingSnapshots;
   readonly sender: SnapshotSender;
-  /** Reads the member list to store in the standby's snapshots. */
-  readonly members: () => Promise<readonly Member[]>;
+  /** Reads the member list to store in a snapshot at this standby index. */
+  readonly members: (index: number) => Promise<readonly Member[]>;
   /** Returns the standby's cluster version, as major.minor.0. */
   readonly clusterVersion: () => string;
   readonly logger: Logger;
@@ -89,7 +89,11 @@ export class Seeder {
     const { snapshots, sender, members, clusterVersion } = this.#options;
     const pending = snapshots.find();
     if (pending === undefined) throw new SyncerError('INTERNAL', 'no snapshot to send');
-    const identity = { members: await members(), position, clusterVersion: clusterVersion() };
+    const identity = {
+      members: await members(position.index),
+      position,
+      clusterVersion: clusterVersion(),
+    };
     await sender.send(pending, identity, to, term);
   }
 

@@ -26,6 +26,7 @@ import {
   nextChangeStep,
   nextRetirementStep,
   withChange,
+  withChangesUpTo,
 } from '../core/member-change.ts';
 import type { StandbyMembers } from '../membership/standby-members.ts';
 import { findOwners, findSurplus, offeredUrls } from '../membership/virtual-members.ts';
@@ -57,8 +58,6 @@ export class MemberChanges {
   readonly #parts: MemberChangesParts;
   readonly #queue = new SerialQueue();
   #queued = 0;
-  /** Every earlier change is part of the session's membership. */
-  #last: { readonly change: MemberChange; readonly data: Uint8Array } | undefined;
 
   constructor(context: RunContext, parts: MemberChangesParts) {
     this.#context = context;
@@ -79,14 +78,15 @@ export class MemberChanges {
   }
 
   /**
-   * Returns the list to store in a snapshot. If most members need one, they cannot confirm the last
-   * change, and the snapshot must not undo it.
+   * Returns the list to store in a snapshot at `index`. If most members need one, they cannot confirm
+   * the last changes, which may be an earlier session's. The snapshot must not undo those: etcd panics
+   * at the attributes of a member that it does not know.
    */
-  async listForSnapshot(): Promise<readonly Member[]> {
+  async listForSnapshot(index: number): Promise<readonly Member[]> {
     const { node, members } = this.#parts;
     const listed = await members.forSnapshot();
-    const last = members.isOutdated ? this.#last : undefined;
-    return last && node.leader.indexOf(last.data) ? withChange(listed, last.change) : listed;
+    const unconfirmed = node.leader.changes.filter(each => each.index > members.confirmedIndex);
+    return withChangesUpTo(listed, unconfirmed, index);
   }
 
   /** Handles a ConfChange that a member has proposed. Never rejects. */
@@ -153,7 +153,10 @@ export class MemberChanges {
       if (step.kind === 'apply') return await this.#apply(change, data);
       if (step.kind === 'add-virtual') await this.#addVirtual();
       else if (step.kind === 'erase-name')
-        await this.#commit(encodeName({ ...step.member, name: '' }, this.#requestId()));
+        await this.#commit(
+          encodeName({ ...step.member, name: '' }, this.#requestId()),
+          EntryType.Normal,
+        );
       else if (performance.now() < deadlineMs) await pause(RETRY_MS, signal);
       else throw refused(step.reason);
     }
@@ -177,14 +180,13 @@ export class MemberChanges {
       throw refused("the new ID ends like a source member's: repeat the command to get another");
   }
 
-  async #apply(change: MemberChange, data: Uint8Array): Promise<void> {
-    const { kind, memberId } = change;
+  async #apply({ kind, memberId }: MemberChange, data: Uint8Array): Promise<void> {
     const { logger } = this.#context;
     const { members, signal } = this.#parts;
     const isListed = membersOf(this.#cluster).some(({ id }) => id === memberId);
     logger.info({ change: kind, member_id: formatId(memberId) }, "changing the standby's members");
     if (kind === 'add' || kind === 'add-learner') this.#publishNames();
-    await this.#commit(data, change);
+    await this.#commit(data);
     try {
       await members.confirm();
       if (kind === 'remove' && isListed) await this.#removeSurplus();
@@ -205,8 +207,7 @@ export class MemberChanges {
       );
     const member = newAddedVirtual(this.#parts.sourceId, url);
     logger.info({ member_id: formatId(member.id), url }, 'adding a virtual member to the standby');
-    const change = { kind: 'add', memberId: member.id, peerUrls: [url] } as const;
-    await this.#commit(encodeAddition(member, this.#requestId()), change);
+    await this.#commit(encodeAddition(member, this.#requestId()));
   }
 
   /**
@@ -224,8 +225,7 @@ export class MemberChanges {
     const { members, http, signal } = this.#parts;
     for (const { id } of await findSurplus(this.#context, http, this.#cluster, signal)) {
       this.#context.logger.info({ member_id: formatId(id) }, 'removing a spare virtual member');
-      const change = { kind: 'remove', memberId: id, peerUrls: [] } as const;
-      await this.#commit(encodeRemoval(id, this.#requestId()), change);
+      await this.#commit(encodeRemoval(id, this.#requestId()));
       await members.confirm();
     }
   }
@@ -242,11 +242,8 @@ export class MemberChanges {
     ]);
   }
 
-  /** @param change what `data` does, if it is a ConfChange */
-  async #commit(data: Uint8Array, change?: MemberChange): Promise<void> {
+  async #commit(data: Uint8Array, type: number = EntryType.ConfChange): Promise<void> {
     this.#requireReplicating();
-    if (change) this.#last = { change, data };
-    const type = change ? EntryType.ConfChange : EntryType.Normal;
     if (!(await this.#parts.node.commit(data, type)))
       throw refused("etcd-syncer has lost the standby's leadership: check the member list");
   }

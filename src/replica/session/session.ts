@@ -157,7 +157,7 @@ export class ReplicaSession {
       sizes: source.sizes,
       snapshots,
       sender: this.sender,
-      members: () => this.changes.listForSnapshot(),
+      members: index => this.changes.listForSnapshot(index),
       clusterVersion,
       logger,
       signal,
