@@ -61,7 +61,10 @@ function runTable(table) {
   const before = firstFailure(tests);
   if (before !== undefined) throw new Error(`tests fail without any mutation: ${before}`);
   const results = rows.map(row => {
-    const caught = withMutation(row, () => firstFailure(row.tests));
+    const caught = withMutation(
+      row,
+      () => failureAsLastTime(table, row) ?? firstFailure(row.tests),
+    );
     if (caught === undefined) survived += 1;
     process.stdout.write(`${caught === undefined ? 'SURVIVED' : 'caught  '} ${row.what}\n`);
     if (caught !== undefined) process.stdout.write(`         by ${caught}\n`);
@@ -69,6 +72,17 @@ function runTable(table) {
   });
   if (write && only === undefined)
     writeFileSync(join(dirname(table), 'MUTATIONS.md'), report(table, results));
+}
+
+/** Tries only the test that MUTATIONS.md names, which takes a fraction of the time of all. */
+function failureAsLastTime(table, { what, tests }) {
+  const results = join(dirname(table), 'MUTATIONS.md');
+  const rows = existsSync(results) ? readFileSync(results, 'utf8').split('\n') : [];
+  const row = rows.find(each => each.includes(`| ${cell(what)} |`)) ?? '';
+  const [, file = '', name] = /\| (test\/\S+): (.*) \|$/.exec(row) ?? [];
+  if (!(tests.some(each => file.startsWith(each)) && existsSync(join(copy, file))))
+    return undefined;
+  return firstFailure([file, `--testNamePattern=${name.replaceAll(/\W/g, '.')}`]);
 }
 
 /** Runs `act` with the mutation applied to the copy. */
@@ -115,8 +129,11 @@ function firstFailure(tests) {
   );
 }
 
+function cell(text) {
+  return text.replaceAll('|', '\\|').replaceAll('\n', ' ');
+}
+
 function report(table, results) {
-  const cell = text => text.replaceAll('|', '\\|').replaceAll('\n', ' ');
   return [
     '# Mutation test results',
     '',
