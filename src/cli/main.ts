@@ -20,6 +20,8 @@ const VERSION_FLAGS: readonly string[] = ['-v', '-V', '--version'];
 
 const EXIT_USAGE = 2;
 const EXIT_FAILED = 3;
+/** How long a finished command waits for its connections to close. */
+const LINGER_MS = 3_000;
 
 /**
  * The minimum version in package.json, which only npm enforces. An older Node.js would fail when it
@@ -76,6 +78,10 @@ try {
 } catch (error) {
   process.exitCode = reportError(error);
 }
+// gRPC cannot cancel a TLS handshake, so one with a frozen member would keep the process alive.
+setInterval(() => {
+  if (process.stdout.writableLength + process.stderr.writableLength === 0) process.exit();
+}, LINGER_MS).unref();
 
 /** Prints the error and returns the exit code. */
 function reportError(error: unknown): number {
