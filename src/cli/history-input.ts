@@ -21,6 +21,9 @@ import type { InputFlags } from './history-flags.ts';
 import { ProgressBar } from './progress-bar.ts';
 import { inCurrentDirection } from './stored-direction.ts';
 
+/** A service that is in contact with the source extends its history every second. */
+const STALE_MS = 3_000;
+
 export interface HistoryInput {
   readonly config: Config;
   /** Oldest first, and never empty. */
@@ -62,6 +65,17 @@ export async function withHistory<T>(
     if (cause instanceof SyncerError || systemCode(cause) === undefined) throw cause;
     throw new SyncerError('DATA_DIR', errorText(cause), {}, { cause });
   }
+}
+
+/** @param timeMs defaults to the start of this command */
+export function warnIfEndsBefore(
+  timelines: readonly Timeline[],
+  timeMs = performance.timeOrigin,
+): void {
+  const { endMs = timeMs } = timelines.at(-1) ?? {};
+  if (timeMs - endMs < STALE_MS) return;
+  const end = new Date(endMs).toISOString();
+  process.stderr.write(`warning: recording stopped at ${end}, so later writes may be missing\n`);
 }
 
 /** Returns the lines of a warning; none if every outcome is certain. */

@@ -14,7 +14,7 @@ import {
   parseTime,
   selectedKeys,
 } from './history-flags.ts';
-import { withHistory } from './history-input.ts';
+import { warnIfEndsBefore, withHistory } from './history-input.ts';
 import { jsonLines, type ListStyle, textLines } from './history-report.ts';
 
 interface HistoryFlags extends InputFlags, KeyFlags, ListStyle {
@@ -24,8 +24,8 @@ interface HistoryFlags extends InputFlags, KeyFlags, ListStyle {
   readonly deletes?: boolean;
 }
 
-/** A service that is in contact with the source extends its history every second. */
-const STALE_MS = 3_000;
+const BEFORE_BACKUP =
+  'note: only writes after the backup are listed; `etcd-syncer log dump --from-wal` shows earlier requests\n';
 
 const EXAMPLES = `
 Examples:
@@ -51,7 +51,6 @@ export function historyCommand(parent: Command): void {
 
 async function printHistory(flags: HistoryFlags): Promise<void> {
   const linesOf = flags.json ? jsonLines : textLines;
-  const startedMs = Date.now();
   let entries = 0;
   await withHistory(flags, async ({ timelines, workspace, bar }) => {
     for await (const item of listHistory(timelines, filterOf(flags), workspace)) {
@@ -59,13 +58,10 @@ async function printHistory(flags: HistoryFlags): Promise<void> {
       if (process.stdout.isTTY) bar.erase();
       await printLines(linesOf(item, flags));
     }
-    const { until = startedMs } = flags;
-    const { endMs = until } = timelines.at(-1) ?? {};
-    if (until - endMs < STALE_MS) return;
     bar.erase();
-    const end = new Date(endMs).toISOString();
-    process.stderr.write(`warning: the history ends at ${end}, so later writes are not listed\n`);
+    warnIfEndsBefore(timelines, flags.until);
   });
+  if (entries === 0 && flags.snapshot !== undefined) process.stderr.write(BEFORE_BACKUP);
   await printLines([
     flags.json ? JSON.stringify({ type: 'end', entries }) : `${formatEntries(entries)} listed.`,
   ]);

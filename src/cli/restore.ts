@@ -10,7 +10,12 @@ import { requireCreatable } from '../storage/snapshot/new-file.ts';
 import { printResult } from './command-io.ts';
 import { addOptions, parseCount } from './command-options.ts';
 import { addInputFlags, type InputFlags, parseTime } from './history-flags.ts';
-import { describeUncertainty, type HistoryInput, withHistory } from './history-input.ts';
+import {
+  describeUncertainty,
+  type HistoryInput,
+  warnIfEndsBefore,
+  withHistory,
+} from './history-input.ts';
 import { describeArrival, timeFields } from './history-report.ts';
 import { parseMembers, restoreCommands, type StandbyMember } from './shell-commands.ts';
 
@@ -70,9 +75,11 @@ async function restoreAndPrint(
 ): Promise<void> {
   const { out, initialCluster } = flags;
   const { timelines, highestRevision, workspace, bar } = input;
-  if (!Number.isFinite(target.at) && flags.timeline === undefined) requireOpenEnd(timelines);
+  const isLatest = !Number.isFinite(target.at);
+  if (isLatest && flags.timeline === undefined) requireOpenEnd(timelines);
   const restored = await restore(timelines, { target, out, workspace });
   bar.erase();
+  if (isLatest) warnIfEndsBefore(timelines);
 
   // Clients have seen later revisions. These flags skip them, and make every watcher list again.
   const bump = REVISION_MARGIN + Math.max(0, highestRevision - restored.revision);

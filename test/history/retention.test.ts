@@ -41,11 +41,16 @@ test.each<[string, TimelineFolder[], Partial<Usage>, string | undefined]>([
   ['the limit shortens the history', [timeline([950, 990], 1_000)], { bytes: 1_001 }, 'limit'],
   ['the only part may overrun it', [timeline([950], 1_000)], { bytes: 2_000 }, undefined],
   ['but not without end', [timeline([950], 1_000)], { bytes: 2_001 }, 'limit'],
-  ['replication gets the disk', [timeline([950], 1_000)], { freeBytes: reserveBytes(99) }, 'disk'],
   [
-    'unless its snapshot is what fills it',
+    'replication gets the disk',
     [timeline([950], 1_000)],
-    { freeBytes: reserveBytes(0), snapshotBytes: 100 },
+    { bytes: 1e8, freeBytes: reserveBytes(99) },
+    'disk',
+  ],
+  [
+    'a tiny history is not in its way',
+    [timeline([950], 1_000)],
+    { bytes: 9, freeBytes: 1e8 },
     undefined,
   ],
   [
@@ -65,6 +70,19 @@ test.each<[string, TimelineFolder[], Partial<Usage>, string | undefined]>([
     nowMs: 1_000,
   };
   expect(nextRemoval({ ...roomy, ...usage }, LIMITS)?.reason).toBe(reason);
+});
+
+test("replication's own snapshot may use the reserve", () => {
+  const usage = {
+    timelines: [timeline([0], 9)],
+    bytes: 1e8,
+    freeBytes: reserveBytes(0),
+    lacksRoom: false,
+    nowMs: 9,
+  };
+  const reasonWith = (snapshotBytes: number) =>
+    nextRemoval({ ...usage, snapshotBytes }, { ...LIMITS, maxBytes: 1e9 })?.reason;
+  expect([0, 100].map(reasonWith)).toEqual(['disk', undefined]);
 });
 
 test('the segment that holds the entry after a base stays', () => {

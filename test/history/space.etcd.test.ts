@@ -33,7 +33,7 @@ test('the history gives way to its limit and to a full disk, says so, and comes 
     120_000,
   );
 
-  disk.resize(500);
+  disk.resize(20);
   await syncer.until(
     ({ history }) => history?.windows.length === 0 && /nearly full/.test(`${history.problem}`),
   );

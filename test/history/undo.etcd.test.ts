@@ -1,4 +1,4 @@
-import { readdirSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
@@ -107,6 +107,12 @@ test("from a member's WAL, an undo that was killed can be repeated", async () =>
   expect(readdirSync(workDir)).toEqual(['member']);
   expect(await readContents(source.endpoints)).toEqual(good);
   expect(await write(source, 'get', bulkKey(0))).toBe(revision + 1_500);
+
+  // etcd would take this for a torn write, and drop everything after it.
+  await source.members[0]?.stop();
+  const wal = join(workDir, 'member/wal/0000000000000000-0000000000000000.wal');
+  writeFileSync(wal, readFileSync(wal).fill(0, 16_384, 20_480));
+  expect(await fail('history', input, '--deletes')).toContain(`${wal}: zeros at byte 16384`);
 });
 
 test('a WAL of 3.4 shows users, values on request, and no password', async () => {

@@ -2,7 +2,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Entry } from '../wire/types.ts';
-import { readWalFile, rereadRecord, walDamaged } from './wal-file.ts';
+import { findHole, readWalFile, rereadRecord, walDamaged } from './wal-file.ts';
 
 /* Read-only access to an etcd member's WAL. */
 
@@ -15,6 +15,11 @@ interface WalFile {
 interface EntryLocation {
   readonly index: number;
   readonly file: number;
+  readonly at: number;
+}
+
+interface Hole {
+  readonly path: string;
   readonly at: number;
 }
 
@@ -32,6 +37,8 @@ export class WalDirectory {
   readonly commit: number;
   /** True if `etcdutl snapshot restore` wrote the first entries, so that data precedes them. */
   readonly isRestored: boolean;
+  /** Set if the last file goes on after the zeros at which the log ends. */
+  readonly hole: Hole | undefined;
   readonly #files: readonly WalFile[];
   readonly #locations: readonly EntryLocation[];
 
@@ -40,6 +47,7 @@ export class WalDirectory {
     this.clusterId = walIndex.clusterId;
     this.commit = walIndex.commit;
     this.isRestored = walIndex.hasRestoreSnapshot && walIndex.locations[0]?.index === 1;
+    this.hole = walIndex.hole;
     this.#files = files;
     this.#locations = walIndex.locations;
   }
@@ -104,14 +112,17 @@ class WalIndex {
   commit = 0;
   /** A restore writes a snapshot in term 1, whereas the first leader is elected in term 2. */
   hasRestoreSnapshot = false;
+  hole: Hole | undefined;
   readonly locations: EntryLocation[] = [];
   #snapshotIndex = 0;
   /** CRC of all records so far. */
   #crc = 0;
 
   addFile(path: string, file: number, bytes: Buffer, isLast: boolean): void {
+    let lastAt = 0;
     for (const { at, record, crc } of readWalFile({ path, bytes, isLast, crc: this.#crc })) {
       this.#crc = crc;
+      lastAt = at;
       if (record.kind === 'metadata') {
         this.memberId = record.memberId;
         this.clusterId = record.clusterId;
@@ -121,6 +132,8 @@ class WalIndex {
         this.hasRestoreSnapshot ||= record.term === 1;
       } else if (record.kind === 'entry') this.#addEntry(path, file, at, record.entry.index);
     }
+    const holeAt = isLast ? findHole(bytes, lastAt) : undefined;
+    if (holeAt !== undefined) this.hole = { path, at: holeAt };
   }
 
   /**

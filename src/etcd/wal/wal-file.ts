@@ -141,6 +141,26 @@ function isTorn(bytes: Buffer, at: number, end: number): boolean {
   return false;
 }
 
+/**
+ * Returns the offset of a zeroed sector after the last valid record at `lastAt`, if more data
+ * follows it. etcd takes that for a torn write, but it can also be damage that hides later entries.
+ */
+export function findHole(bytes: Buffer, lastAt: number): number | undefined {
+  const frame = lastAt + FRAME_HEADER_BYTES <= bytes.length ? readFrame(bytes, lastAt) : undefined;
+  const end = lastAt + (frame?.recordBytes ?? 0);
+  const zeros = Buffer.alloc(SECTOR_BYTES);
+  let hole: number | undefined;
+  for (
+    let at = end - (end % SECTOR_BYTES) + SECTOR_BYTES;
+    at + SECTOR_BYTES <= bytes.length;
+    at += SECTOR_BYTES
+  ) {
+    if (zeros.compare(bytes, at, at + SECTOR_BYTES) === 0) hole ??= at;
+    else if (hole !== undefined) return hole;
+  }
+  return undefined;
+}
+
 export function walDamaged(file: string, offset: number, text: string): SyncerError {
   const message = `${file}: offset ${offset}: ${text}`;
   return new SyncerError('WAL_DAMAGED', message, { file, offset });

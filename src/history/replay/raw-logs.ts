@@ -3,6 +3,7 @@ import { WalDirectory } from '../../etcd/wal/wal-directory.ts';
 import { redactEntries, withPasswordHash } from '../../etcd/wire/redact-passwords.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { segmentNames } from '../../storage/log/recover.ts';
+import { damaged } from '../store/damaged.ts';
 import { SegmentReader } from './segment-reader.ts';
 
 /** A raft log that was not kept as history, and so has neither bases nor times. */
@@ -33,7 +34,7 @@ type HashPasswords = (passwords: readonly Uint8Array[]) => Promise<readonly (str
  */
 export async function openWal(path: string, hash: HashPasswords): Promise<RawLog> {
   const wal = await WalDirectory.open(path);
-  const { clusterId, memberId, firstIndex, lastIndex, commit, isRestored } = wal;
+  const { clusterId, memberId, firstIndex, lastIndex, commit, isRestored, hole } = wal;
   async function* entries(after: number): AsyncGenerator<readonly Entry[]> {
     for await (const entry of wal.entries(after + 1)) {
       const passwords: Uint8Array[] = [];
@@ -43,6 +44,8 @@ export async function openWal(path: string, hash: HashPasswords): Promise<RawLog
         ? redacted
         : redacted.map(each => ({ ...each, data: withPasswordHash(each.data, hashed) }));
     }
+    if (hole === undefined) return;
+    throw damaged(hole.path, `zeros at byte ${hole.at} hide the entries after index ${lastIndex}`);
   }
   const baseIndex = firstIndex === 0 ? commit : firstIndex - 1;
   return { path, clusterId, memberId, baseIndex, lastIndex, commit, isRestored, entries };

@@ -76,6 +76,7 @@ async function findMismatch(snapshot: SnapshotFile, log: RawLog): Promise<string
       else if (entry.type === EntryType.ConfChange)
         hasMember ||= decodeConfChange(entry.data).nodeId === log.memberId;
     }
+    if (hasMember && lastIndex >= index) break;
   }
   if (!hasMember) return 'the backup is of another cluster';
   if (index > lastIndex) return `the backup is at entry ${index}, and the log ends at ${lastIndex}`;

@@ -72,7 +72,10 @@ export class SegmentReader implements AsyncDisposable {
     }
     if (runs.lastIndex < commit) {
       const missing = `entries ${runs.lastIndex + 1} to ${commit}`;
-      throw damaged(this.#segments.at(-1)?.path ?? 'the log', `${missing} are missing at its end`);
+      throw damaged(
+        this.#segments.at(-1)?.path ?? 'the log',
+        `${missing} are missing: this file is truncated, or a neighboring one is gone`,
+      );
     }
     yield* runs.take(commit);
   }

@@ -12,6 +12,8 @@ const PART_OF_PERIOD = 1 / 2;
 const PART_OF_LIMIT = 1 / 4;
 /** The only part may exceed the limit by this factor while its successor is being made. */
 const MAX_OVERRUN = 2;
+/** Deleting a history below this share of the free space would not help replication. */
+const NEGLIGIBLE_SHARE = 1 / 200;
 
 export interface Limits {
   readonly retentionMs: number;
@@ -67,7 +69,9 @@ export function nextRemoval(usage: Usage, { retentionMs, maxBytes }: Limits): Re
   const database = databaseBytes(timelines);
   // A snapshot that is using the reserve needs no second one.
   const isDiskShort = freeBytes < reserveBytes(Math.max(0, database - snapshotBytes));
-  if (isDiskShort || (lacksRoom && !isOnlyPart)) return { timeline, reason: 'disk' };
+  const isNegligible = bytes < NEGLIGIBLE_SHARE * freeBytes;
+  if ((isDiskShort && !isNegligible) || (lacksRoom && !isOnlyPart))
+    return { timeline, reason: 'disk' };
   const mayOverrun = isOnlyPart && database <= maxBytes;
   const limit = mayOverrun ? MAX_OVERRUN * maxBytes : maxBytes;
   return bytes > limit ? { timeline, reason: 'limit' } : undefined;

@@ -10,6 +10,7 @@ import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
+import { quote } from '../../etcd/wire/describe.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import type { Workspace } from '../replay/workspace.ts';
@@ -82,7 +83,8 @@ export class Undo {
       return writes.filter(({ action }) => !isWrite(action));
     } catch (cause) {
       const { code, message } = toSyncerError(cause);
-      const text = `${message}\nThe undo stopped after ${formatCount(progress.done)} of ${formatCountOf(writes.length, 'key')}. Repeat the command to finish it.`;
+      const key = quote(writes[progress.done]?.planned.key ?? '');
+      const text = `${message}\nThe undo stopped at ${key}, after ${formatCount(progress.done)} of ${formatCountOf(writes.length, 'key')}. Repeating the command is safe, and continues there.`;
       throw new SyncerError(code, text, {}, { cause });
     }
   }

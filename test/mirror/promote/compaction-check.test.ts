@@ -1,7 +1,8 @@
 import { pino } from 'pino';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { readCompactionFacts } from '../../../src/mirror/promote/compaction-check.ts';
 import { MemberMetrics } from '../../../src/mirror/source/member-metrics.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 const PORT = {
   metrics: async () => new MemberMetrics('etcd_debugging_mvcc_compact_revision 0'),
@@ -15,8 +16,7 @@ test.each([
   ['is read, although another hangs', 3_000, { isCompacted: false, autoCompacts: [false] }],
   ['is given up eventually', 60_000, { isCompacted: undefined, autoCompacts: [] }],
 ])('a port that is slow to find %s', async (_, delayMs, expected) => {
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+  useFakeClock();
   const slow = new Promise<typeof PORT>(resolve => setTimeout(resolve, delayMs, PORT));
   const hanging = new Promise<never>(() => undefined);
   const { signal } = new AbortController();

@@ -23,9 +23,9 @@ export const HISTORY_ERRORS = {
     what: 'A file of the history is damaged or missing.',
     why: 'The message names the file. No snapshot was written and no key was changed, and a listing ends at the damage.',
     action:
-      "Check the disk (`dmesg`). Move a damaged .db file away: an older base is then used. Move a damaged .times file away: only its times are lost. With a damaged .log file, choose a target before the damage or after the next base, or use another instance's data directory or --from-wal.",
+      "Check the disk (`dmesg`). Move a damaged .db file away: an older base is then used. Move a damaged .times file away: only its times are lost. With a damaged .log or .wal file, choose a target before the damage or after the next base. In any case, another instance's data directory or another member's WAL may be intact.",
     effect: 'stops',
-    appliesTo: APPLIES.learner,
+    appliesTo: APPLIES.always,
   },
   HISTORY_WORK_DIR: {
     what: 'A replay has no room for its files.',
