@@ -43,7 +43,7 @@ const QUICK = [
  * Most of them take minutes to go through the variants of one topic.
  */
 const EXTENDED = [
-  'history/space',
+  'history/{oracle,space}',
   'mirror/ha/{graceful-takeover,zookeeper}',
   'mirror/promote/hostile-source',
   'replication/bad-input-{destination,local,source}',

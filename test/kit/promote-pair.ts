@@ -15,6 +15,7 @@ export class PromotePair {
   readonly pair: Pair;
   readonly #dir: string;
   readonly #token: string;
+  readonly #programs: Program[] = [];
 
   private constructor(pair: Pair, dir: string, token: string) {
     this.pair = pair;
@@ -39,7 +40,7 @@ export class PromotePair {
 
   startPromote(args: readonly string[] = []): Program {
     const { source, destination, syncer } = this.pair;
-    return new Program([
+    const program = new Program([
       'promote',
       '--json',
       `--source-endpoints=${source.endpoints.join(',')}`,
@@ -50,9 +51,13 @@ export class PromotePair {
       `--http-token-file=${this.#token}`,
       ...args,
     ]);
+    this.#programs.push(program);
+    return program;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    // After a failed test, a promotion would wait for its destination until the whole run ends.
+    for (const program of this.#programs) await program.kill();
     await this.pair[Symbol.asyncDispose]();
     rmSync(this.#dir, { recursive: true, force: true });
   }

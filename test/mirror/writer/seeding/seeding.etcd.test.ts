@@ -25,7 +25,11 @@ const LEASE = 0x77n;
 beforeEach(async () => {
   await cluster.etcdctl(['del', '', '--prefix']);
   for (const id of (await cluster.etcdctl(['lease', 'list'])).split('\n').slice(1)) {
-    if (id.trim() !== '') await cluster.etcdctl(['lease', 'revoke', id.trim()]);
+    if (id.trim() === '') continue;
+    await cluster.etcdctl(['lease', 'revoke', id.trim()]).catch((error: unknown) => {
+      // It may have expired since the listing.
+      if (!String(error).includes('lease not found')) throw error;
+    });
   }
   for (const what of ['user', 'role']) {
     for (const name of (await cluster.etcdctl([what, 'list'])).split('\n')) {
