@@ -34,6 +34,13 @@ test('a quiet minute before an outage is not part of its gap', () => {
   expect([6, 10].map(index => marks.arrivalOf(index)?.isLate)).toEqual([true, false]);
 });
 
+test('the start of a gap can be restored, even if a new file repeats its mark', () => {
+  const last = { index: 5, timeMs: 100, isLate: false };
+  const all = [last, { ...last, isLate: true }, { index: 6, timeMs: 900, isLate: true }];
+  const marks = new TimeMarks(Buffer.concat(all.map(encodeMark)));
+  expect([100, 101].map(timeMs => marks.gapAt(timeMs)?.fromMs)).toEqual([undefined, 100]);
+});
+
 test('an outage without writes is no gap', () => {
   const arrivals = new Arrivals(5);
   idle(arrivals, 0, 1_000);

@@ -90,7 +90,7 @@ export class BaseMaker {
       return isDue ? signal => this.#roll(current, tap, signal) : undefined;
     }
     // A source that the log is not keeping up with may have another history by now.
-    if (!tap.isCurrent || current.lastIndex === 0) return undefined;
+    if (!tap.isCurrent) return undefined;
     return signal => this.#download(current, tap, usage.freeBytes, signal);
   }
 

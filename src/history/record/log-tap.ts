@@ -60,6 +60,10 @@ export class LogTap implements LogObserver {
     return this.#timeline?.dir;
   }
 
+  get awaitsFirstEntry(): boolean {
+    return this.#timeline?.awaitsFirstEntry === true;
+  }
+
   get isCurrent(): boolean {
     return this.#arrivals.isCurrent(Date.now());
   }
@@ -220,8 +224,8 @@ async function linkSegments(segments: readonly Segment[], dir: string): Promise<
 async function addEmptyBase(timeline: OpenTimeline): Promise<void> {
   const { index, timeMs } = timeline.times.last;
   if (!timeline.awaitsFirstEntry || index === 0) return;
-  timeline.awaitsFirstEntry = false;
   await writeFile(pathOf.base(timeline.dir, { index: 0, revision: 1, timeMs }), '', {
     mode: 0o600,
   });
+  timeline.awaitsFirstEntry = false;
 }

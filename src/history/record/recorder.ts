@@ -120,8 +120,9 @@ export class HistoryRecorder {
     const tap = this.#tap?.isClosed === false ? this.#tap : undefined;
     await tap?.idle();
     // The list of files may be outdated if the timeline changes or a base is finished meanwhile.
-    const [dir, wasBusy] = [tap?.dir, this.#bases.isBusy];
-    const usage = await this.#prune(wasBusy);
+    const dir = tap?.dir;
+    const awaitsBase = this.#bases.isBusy || tap?.awaitsFirstEntry === true;
+    const usage = await this.#prune(awaitsBase);
     if (tap === undefined || tap.dir !== dir) return;
     const current = usage.timelines.find(each => each.dir === dir);
     if (current === undefined) {
@@ -129,7 +130,7 @@ export class HistoryRecorder {
       return;
     }
     await storeFacts(current, tap);
-    if (wasBusy || !this.#mayRetry) return;
+    if (awaitsBase || !this.#mayRetry) return;
     this.#bases.startDueWork(usage, current, tap);
     if (!this.#bases.isBusy && current.bases.length > 0) this.#failure = undefined;
   }

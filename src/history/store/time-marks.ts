@@ -80,13 +80,13 @@ export class TimeMarks {
   gapAt(timeMs: number): TimeGap | undefined {
     const next = this.#search(mark => mark.timeMs > timeMs);
     const previous = this.#at(next - 1);
-    if (previous?.timeMs === timeMs && !previous.isLate) return undefined;
     let [start, end] = [next, next];
     while (this.#at(end)?.isLate) end += 1;
     const lastLate = this.#at(end - 1);
     if (lastLate === undefined || lastLate.index === previous?.index) return undefined;
     while (this.#at(start - 1)?.isLate) start -= 1;
-    return { fromMs: this.#at(start - 1)?.timeMs, toMs: lastLate.timeMs };
+    const fromMs = this.#at(start - 1)?.timeMs;
+    return fromMs === timeMs ? undefined : { fromMs, toMs: lastLate.timeMs };
   }
 
   get #count(): number {
