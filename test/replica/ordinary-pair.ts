@@ -53,7 +53,8 @@ export class OrdinaryPair {
 
   async succeed(instance: Syncer, ...args: string[]): Promise<string> {
     const { code, stdout, output } = await this.run(instance, ...args);
-    expect(code, `${output}\n${instance.output.slice(-3_000)}`).toBe(0);
+    const logs = this.#instances.map(each => each.output.slice(-3_000));
+    expect(code, [output, ...logs].join('\n\n')).toBe(0);
     return stdout;
   }
 

@@ -116,6 +116,7 @@ export class Controller implements OperationHost {
       afterPromote: config.afterPromote,
       phase: this.records.phase,
       directions: { current: purposeIn('current'), next: purposeIn('next') },
+      isFirstDirection: this.#lastStopped === undefined,
       directionRole: direction?.role ?? 'starting',
       session: direction?.sessionState ?? 'none',
       otherActive: direction?.ha?.otherActive,

@@ -95,6 +95,8 @@ export interface State {
   /** `starting` until the switchover record is as new as those of the other instances. */
   readonly phase: 'starting' | 'running' | 'stopping';
   readonly directions: Readonly<Record<Slot, Purpose | undefined>>;
+  /** False once a direction has stopped, after which `starting` is not the start of the process. */
+  readonly isFirstDirection: boolean;
   /** The role in the oldest direction that is running, or else in the last one that was. */
   readonly directionRole: Role;
   /** That direction's session. `ended` means that a promotion has ended its replication. */
@@ -196,9 +198,11 @@ export function nextRole(state: State, role: Role, outcome: Outcome): Role {
   }
 }
 
-function staysAfterPromotion({ ha, afterPromote, switchover }: State, role: Role): boolean {
+function staysAfterPromotion(state: State, role: Role): boolean {
+  const { ha, afterPromote, switchover, isFirstDirection } = state;
+  const isProcessStarting = role === 'starting' && isFirstDirection;
   // The source of an unfinished switchover needs this process for a failback.
-  return afterPromote || switchover !== undefined || (ha && role !== 'starting');
+  return afterPromote || switchover !== undefined || (ha && !isProcessStarting);
 }
 
 /** False if the direction ends with its switchover, so that no other instance has to follow it. */
