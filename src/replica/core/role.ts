@@ -95,7 +95,7 @@ export interface State {
   /** `starting` until the switchover record is as new as those of the other instances. */
   readonly phase: 'starting' | 'running' | 'stopping';
   readonly directions: Readonly<Record<Slot, Purpose | undefined>>;
-  /** False once a direction has stopped, after which `starting` is not the start of the process. */
+  /** False once a direction has stopped, after which `starting` no longer means a new start. */
   readonly isFirstDirection: boolean;
   /** The role in the oldest direction that is running, or else in the last one that was. */
   readonly directionRole: Role;
