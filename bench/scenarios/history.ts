@@ -20,7 +20,7 @@ const MIB = 1024 ** 2;
 const SAMPLE_MS = 20;
 const PERIODS = 10;
 const PERIOD_SECONDS = 10;
-/** Under the steady load, each of these keys gets a value of 1 KiB every second. */
+/** Under the steady load, each of these keys gets a value of 256 bytes every second. */
 const STEADY_KEYS = 300;
 
 export const history: Scenario = {
@@ -108,7 +108,7 @@ async function measureDiskUse(options: ScenarioOptions): Promise<Figures> {
   const root = new DataDir(replica.syncer.dataDir).timelines;
   const peaks: Record<string, number> = {};
   for (let second = 0; second < PERIODS * PERIOD_SECONDS; second += 1) {
-    const put = (n: number): Promise<number> => client.put(benchKey(n), benchValue(second, 1_024));
+    const put = (n: number): Promise<number> => client.put(benchKey(n), benchValue(second, 256));
     await Promise.all([forEachNumber(0, STEADY_KEYS, 16, put), sleep(1_000)]);
     await client.compact(await client.revision());
     const files = (await listTimelines(root)).flatMap(each => [
