@@ -27,6 +27,8 @@ test('a short outage loses only times, and a long one leaves a gap', async () =>
     `--out=${join(syncer.dataDir, target)}`,
   ];
   syncer.start();
+  // Until then, entries count as late, and the gap would have no start.
+  await syncer.caughtUp();
   await untilRecorded(syncer);
 
   await syncer.kill();
@@ -39,6 +41,7 @@ test('a short outage loses only times, and a long one leaves a gap', async () =>
     expect.objectContaining({ key: 'bridged', late: true }),
   );
   const refusal = await fail(...restore(`--time=${during}`));
+  expect(refusal).toMatch(/restored: \S+ and /);
   const [, before, after] = /restored: (\S+) and (\S+)\.$/m.exec(refusal) ?? [];
   expect(await succeed(...restore(`--time=${before}`))).toContain(`revision ${bridged - 1} `);
   expect(await succeed(...restore(`--time=${after}`))).toContain(`revision ${bridged} `);
