@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { bulkKey, fill } from '../kit/bulk.ts';
+import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
 import { Pair } from '../kit/pair.ts';
@@ -113,6 +114,36 @@ test("from a member's WAL, an undo that was killed can be repeated", async () =>
   const wal = join(workDir, 'member/wal/0000000000000000-0000000000000000.wal');
   writeFileSync(wal, readFileSync(wal).fill(0, 16_384, 20_480));
   expect(await fail('history', input, '--deletes')).toContain(`${wal}: zeros at byte 16384`);
+});
+
+test('undo works and exits although its first TLS endpoint is frozen', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('source');
+  const ca = certs.write('ca.crt', authority.pem);
+  const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
+  await using source = await EtcdCluster.start({
+    programs,
+    size: 3,
+    tls: { client: [`--cert-file=${cert}`, `--key-file=${key}`] },
+    ctlFlags: [`--cacert=${ca}`],
+  });
+  await write(source, 'put', 'key', 'good');
+  const revision = await write(source, 'del', 'key');
+  // A WAL records a commit only with the next entry.
+  await write(source, 'put', 'next', 'x');
+  const leader = await source.leader();
+  const frozen = source.members.find(member => member !== leader);
+  frozen?.signal('SIGSTOP');
+
+  await succeed(
+    'undo',
+    `--from-wal=${leader.dataDir}`,
+    `--revisions=${revision}`,
+    `--endpoints=${frozen?.clientUrl},${leader.clientUrl}`,
+    `--source-cacert=${ca}`,
+    '--apply',
+  );
+  expect(await source.etcdctl(['get', 'key'], undefined, [leader.clientUrl])).toBe('key\ngood\n');
 });
 
 test('a WAL of 3.4 shows users, values on request, and no password', async () => {
