@@ -90,7 +90,11 @@ export function describeOldSource(status: OldSourceStatus): string {
 }
 
 function describeSaved({ file, common_revision, changes, expired }: SavedChanges): string {
-  const count = `${formatCountOf(changes, 'change')} after revision ${common_revision} saved`;
+  const since =
+    common_revision === 0
+      ? '(replicated ones too, since this instance does not know the last common revision)'
+      : `after revision ${common_revision}`;
+  const count = `${formatCountOf(changes, 'change')} ${since} saved`;
   if (changes === 0) return count;
   return `${count} in ${file}${expired === 0 ? '' : `, including ${expired} by lease expiry`}`;
 }
