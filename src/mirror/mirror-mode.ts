@@ -253,6 +253,7 @@ export class MirrorMode implements Mode {
       // Whether to complete a promotion that another process left unfinished.
       finishesPromotion: () => promoter.finishesPromotion,
       isPromotionWaiting: () => promoter.isAwaitingSource,
+      onPassive: () => promoter.onPassive(),
       // While the election is halted, no instance replicates. Renew the destination's leases, so
       // that their keys do not expire.
       whileHalted: async ({ state }, until) => {
@@ -266,7 +267,7 @@ export class MirrorMode implements Mode {
         await this.#replicate({ ...period, clusterId, client, instance });
       } finally {
         this.#pipeline = undefined;
-        promoter.onDeposed();
+        promoter.onPassive();
       }
     });
   }

@@ -117,6 +117,8 @@ export interface ContenderOptions<Data> extends PassiveRole<Data> {
    * diverged history.
    */
   readonly isPromotionWaiting: () => boolean;
+  /** Called after each poll that finds another instance active. */
+  readonly onPassive?: () => void;
   /**
    * Runs in the background while the election is halted. Its signal is aborted when the halt ends.
    */
@@ -371,6 +373,7 @@ export class Contender<Data> {
         } else {
           vacantSinceMs = undefined;
           this.#followLeader(leader, follower);
+          this.#options.onPassive?.();
         }
       } catch (error) {
         const failure = toSyncerError(error);

@@ -158,13 +158,14 @@ export class Promoter {
   }
 
   /**
-   * Called when this instance stops being the active one. Fails a promotion that has not started,
-   * because the request now has to go to the new active instance.
+   * Called when this instance stops being the active one, or finds that another one is. Fails a
+   * promotion that has not started, which would otherwise wait until the next takeover.
    */
-  onDeposed(): void {
+  onPassive(): void {
     const waiting = this.#waiting;
     if (waiting === undefined || this.#isPromoteCommand) return;
-    const text = 'this instance is no longer active: send the request to the active instance';
+    const text =
+      'this instance has become passive: repeat the command, which goes to the active one';
     const promotion = this.#create(waiting.request, NO_CLUSTER);
     promotion.failed(new SyncerError('PROMOTE_STANDBY', text));
   }

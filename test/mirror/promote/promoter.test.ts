@@ -84,7 +84,7 @@ test('a standalone `promote` requires data before it uses a learner, which may b
 test('refuses a waiting promotion on a takeover, and does not run it when active again', async () => {
   const promotions = promotionsOf();
   promotions.queue.begin({ ...request, dryRun: false });
-  promotions.onDeposed();
+  promotions.onPassive();
   expect(promotions.queue.current?.status).toMatchObject({
     step: 'refused',
     error: { code: 'PROMOTE_STANDBY' },
