@@ -1,3 +1,4 @@
+import { mkdir } from 'node:fs/promises';
 import type { SyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import { standbyFilesOf } from '../../config/load.ts';
@@ -131,6 +132,8 @@ export class Direction {
   /** Performs the `starting` role. */
   async open(): Promise<Outcome> {
     const { dataDir } = this.context.config;
+    // An instance that was only told of this direction has no folder for it yet.
+    await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
     // An overwrite that is past its point of no return deletes the markers.
     const interrupted = this.purpose === 'replicate' && (await adoptionFile(dataDir).read());
     if (interrupted) return await this.#planAdoption(resumed(interrupted, this.context.config));

@@ -22,6 +22,10 @@ const LIVES = [
     'an instance that has never followed stays up after a failover',
     'instances=2 cut:primary:both lose-instance-disk:passive failover:dead recover',
   ],
+  [
+    'an instance with a new disk finds a standby-only promotion of the reversed direction',
+    'setup=adopted instances=2 switchover recover standby-only:once:lost recover',
+  ],
 ];
 
 test.each(LIVES)('%s', { timeout: 600_000 }, async (_, text) => {
