@@ -545,7 +545,8 @@ export function commandsFor(state: State, event: ProcessEvent): readonly Command
     case 'session-needed':
       return [STOP_CURRENT, { kind: 'start', slot: 'current', purpose: 'promote-only' }];
     case 'standby-promoted':
-      return next === 'claim-only' ? [STOP_CURRENT, STOP_NEXT] : [STOP_CURRENT];
+      // An instance that heard of the switchover late has begun to finish it as a plain promotion.
+      return [STOP_CURRENT, FORGET_PROMOTION, ...(next === 'claim-only' ? [STOP_NEXT] : [])];
     case 'switched':
       return next === undefined ? [START] : [{ kind: 'make-next-current' }];
     case 'releasing-source':
