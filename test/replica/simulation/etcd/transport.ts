@@ -30,11 +30,17 @@ class Peer {
   readonly dialed = new Map<StreamKind, ClientRequest>();
   readonly served = new Map<StreamKind, ServerResponse>();
   readonly id: bigint;
-  readonly url: string;
-  readonly target: ReturnType<typeof parseUrl>;
+  url: string;
+  target: ReturnType<typeof parseUrl>;
 
   constructor(id: bigint, url: string) {
     this.id = id;
+    this.url = url;
+    this.target = parseUrl(url);
+  }
+
+  /** peer.update: open streams stay at the old URL. */
+  update(url: string): void {
     this.url = url;
     this.target = parseUrl(url);
   }
@@ -72,8 +78,8 @@ export class MemberTransport {
       for (const stream of [...dialed.values(), ...served.values()]) stream.destroy();
     }
     for (const { id, peerUrls } of membership.members.values())
-      if (!(this.#peers.has(id) || peerUrls.some(isServer)))
-        this.#peers.set(id, new Peer(id, peerUrls.join()));
+      if (this.#peers.has(id)) this.#peers.get(id)?.update(peerUrls.join());
+      else if (!peerUrls.some(isServer)) this.#peers.set(id, new Peer(id, peerUrls.join()));
   }
 
   addRemote(id: bigint, url: string): void {
