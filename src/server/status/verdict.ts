@@ -441,7 +441,9 @@ function assessPassive(status: Status): Assessment {
     };
   }
   const detail = `${writer.name} is active: ${writer.url}.`;
-  if (blocker !== undefined) {
+  const lacksEntries = ha?.standby?.warm === true && ha.standby.lacks_entries === true;
+  // The standby's outage is what makes it lack them, and the active instance reports that.
+  if (blocker !== undefined && !(lacksEntries && blocker.code === 'STANDBY_UNREACHABLE')) {
     return {
       kind: 'cannot take over',
       state: 'warning',
@@ -450,7 +452,7 @@ function assessPassive(status: Status): Assessment {
       ...adviseOn(blocker, status),
     };
   }
-  if (ha?.standby?.warm === true && ha.standby.lacks_entries === true) {
+  if (lacksEntries) {
     return {
       kind: 'lacks entries',
       side: 'destination',
