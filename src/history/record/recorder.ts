@@ -26,6 +26,7 @@ import { type HistoryStatus, windowsOf } from './status.ts';
 const MAINTENANCE_MS = 1_000;
 /** A retry may cost the source a snapshot. */
 const BACKOFF = { firstMs: 5_000, maxMs: 30 * 60_000 };
+const DISK_FULL = 'the disk of --data-dir is nearly full';
 
 export interface RecorderOptions extends Limits {
   readonly root: string;
@@ -126,7 +127,9 @@ export class HistoryRecorder {
     if (tap === undefined || tap.dir !== dir) return;
     const current = usage.timelines.find(each => each.dir === dir);
     if (current === undefined) {
-      if (this.#mayRetry && usage.freeBytes >= reserveBytes(0)) tap.start();
+      if (!this.#mayRetry) return;
+      if (usage.freeBytes >= reserveBytes(0)) tap.start();
+      else this.#failure = `no history is being recorded, because ${DISK_FULL}`;
       return;
     }
     await storeFacts(current, tap);
@@ -184,9 +187,7 @@ export class HistoryRecorder {
     if (reason !== 'limit' && reason !== 'disk') return;
 
     const cause =
-      reason === 'limit'
-        ? `it exceeded --log-max-size (${formatBytes(maxBytes)})`
-        : 'the disk of --data-dir is nearly full';
+      reason === 'limit' ? `it exceeded --log-max-size (${formatBytes(maxBytes)})` : DISK_FULL;
     const text = `${isAll ? 'the whole' : 'the oldest part of the'} history was deleted, because ${cause}`;
     this.#shortened = { text, untilMs: (next?.timeMs ?? timeline.endMs) + retentionMs };
     errors.report(new SyncerError('HISTORY_SHORTENED', text));
