@@ -114,8 +114,10 @@ describe.runIf(HELM !== undefined)("with the chart's configuration", () => {
         await pod.stop();
         pod.configure(pair, 'replica');
       }
-      await first.exec('adopt', `--overwrite=${(await headerOf(pair.b)).id}`, '--yes');
+      const adopt = ['adopt', `--overwrite=${(await headerOf(pair.b)).id}`, '--yes'];
+      await expect(first.exec(...adopt)).rejects.toThrow('the source has another learner');
       await second.exec('leave');
+      await first.exec(...adopt);
       second.removeData();
       await Promise.all([first.start(), second.start()]);
       await pair.expectReplication(pair.a);
