@@ -188,10 +188,10 @@ async function expectedVirtualUrls(world: World): Promise<readonly string[]> {
     shares.every(urls => urls.length > 0),
     `an instance has no virtual member among [${listed}]`,
   );
-  // They are the majority, with one spare at most.
   const { length } = standby.members;
+  const spares = listed.length - (length + 1);
   ok(
-    [1, 2].includes(listed.length - length),
+    spares >= 0 && (spares <= 1 || world.mayHaveSpares),
     `${length} members have the virtual members [${listed}]`,
   );
   return shares.flat();

@@ -103,6 +103,7 @@ async function addMember(world: World, site: Site, isLearner = false): Promise<v
 
 async function removeMember(world: World, site: Site, old: Member): Promise<void> {
   site.members = site.members.filter(member => member !== old);
+  if (site === world.standby) world.episode.hasShrunkStandby = true;
   old.server.expectExit();
   await removeListed(world, site, listed => isEntryOf(old, listed));
   await old.kill();

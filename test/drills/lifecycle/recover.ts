@@ -17,6 +17,7 @@ export const RECOVER: Action = {
     }
     for (const instance of world.instances) instance.start();
     if (world.episode.isAdopting) await finishAdoption(world);
+    if (world.episode.hasShrunkStandby && world.episode.hasFaults) world.mayHaveSpares = true;
     await checkRecovered(world);
     world.log(
       `  the primary is ${world.primary.name}${world.isPromoted ? ', without a standby' : ''}`,

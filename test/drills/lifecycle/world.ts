@@ -31,6 +31,7 @@ interface Episode {
   /** The operator has given up this site, and has not yet seen the failover end. */
   abandoned?: Site | undefined;
   hasLostDisk?: true;
+  hasShrunkStandby?: true;
   /** The standby may be an ordinary cluster, which would commit a client's write by itself. */
   isAdopting?: boolean;
   /** After the first loss of an instance, another one may not have been following. */
@@ -50,6 +51,8 @@ export class World implements AsyncDisposable {
   isPromoted = false;
   /** Whether an interrupted switchover had fenced that old primary. */
   isFenced = false;
+  /** Whether a fault may have kept etcd-syncer from removing the spare virtual members. */
+  mayHaveSpares = false;
   episode: Episode = { instanceLosses: 0 };
   readonly #dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-life-'));
   readonly #timeoutMs: number;
