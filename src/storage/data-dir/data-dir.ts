@@ -180,9 +180,13 @@ export class DataDir {
       await rm(join(this.#root, name), { recursive: true, force: true });
   }
 
-  /** Deletes the learner, the log and all other state of this direction. Saved data stays. */
+  /**
+   * Deletes the learner, the log and all other state of this direction. Saved data stays, and so do
+   * the URLs of other instances' learners, which may still have to be removed.
+   */
   async clear(): Promise<void> {
-    for (const name of (await readdir(this.path)).filter(each => this.ownsFile(each)))
+    const isState = (name: string): boolean => this.ownsFile(name) && name !== NAMES.learnerUrls;
+    for (const name of (await readdir(this.path)).filter(isState))
       await rm(join(this.path, name), { recursive: true, force: true });
   }
 
