@@ -11,6 +11,8 @@ import { isOwn } from '../cluster/own-members.ts';
 import { byAgreement, isVirtual } from '../cluster/standby-cluster.ts';
 import { TERMS_PER_LEADERSHIP } from '../core/terms.ts';
 import type { AdoptionRecord } from '../records/adoption-record.ts';
+import type { Logger } from '../../base/logger.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
 import { isListed } from '../records/known-clusters.ts';
 import { namesOf } from '../recovery/members.ts';
 import { settle } from '../recovery/survey.ts';
@@ -29,10 +31,10 @@ export type Stage =
     };
 
 /** Throws STANDBY_UNREACHABLE, or ADOPTION_WAITING while another process is adopting it. */
-export async function detectStage({ config }: Context, http: PeerHttp): Promise<Stage> {
+export async function detectStage({ config, logger }: Context, http: PeerHttp): Promise<Stage> {
   const { standbyPeers } = config;
   const { values, errors } = await settle(standbyPeers.map(url => fetchMembers(http, url)));
-  const views = byAgreement(values);
+  const views = byAgreement(await withoutReleased(values, http, logger));
   const [view] = views;
   if (view === undefined) {
     const text = `no standby member is reachable: ${errors.map(errorText).join('; ')}`;
@@ -51,6 +53,22 @@ export async function detectStage({ config }: Context, http: PeerHttp): Promise<
     return { kind: 'ordinary', view };
   const text = `${namesOf(view.members)}: some members run without the virtual members, while others may still have the standby's data. Start them with the standby's --initial-cluster. If the whole cluster is new, correct --standby-peers or delete ${config.dataDir.members}`;
   return { kind: 'ordinary', view, doubt: new SyncerError('STANDBY_INDEPENDENT', text) };
+}
+
+/** Drops the views of members that have yet to apply a rollback, which removes the reservation last. */
+async function withoutReleased(
+  views: readonly ClusterView[],
+  http: PeerHttp,
+  logger: Logger,
+): Promise<readonly ClusterView[]> {
+  const [view, free] = [views.find(reservationIn), views.find(each => !reservationIn(each))];
+  const id = view && reservationIn(view)?.id;
+  if (id === undefined || free === undefined || free.clusterId !== view?.clusterId) return views;
+  const ports = new PeerPorts(http, free.clusterId, logger);
+  const { values } = await settle(
+    free.members.filter(hasPublished).map(at => ports.hasRemoved(at, id)),
+  );
+  return values.includes(true) ? views.filter(each => reservationIn(each)?.id !== id) : views;
 }
 
 /** True if its --initial-cluster has virtual members, which look like servers that have not started. */
