@@ -98,7 +98,15 @@ export async function discoverStandby(
   if (views.some(({ clusterId }) => clusterId !== view.clusterId)) {
     throw membershipError('--standby-peers lists members of different clusters');
   }
-  return classifyMembers(view, peers, source, hasEndedReplication || view.clusterId === knownId);
+  // A member that was down may lack a promotion's mark.
+  const [latest = view] = views
+    .filter(({ members }) => hasSameMembers(members, view.members))
+    .sort((a, b) => countMarks(b) - countMarks(a));
+  return classifyMembers(latest, peers, source, hasEndedReplication || view.clusterId === knownId);
+}
+
+function countMarks({ members }: ClusterView): number {
+  return members.filter(({ name }) => name.endsWith(PROMOTING_SUFFIX)).length;
 }
 
 /**
