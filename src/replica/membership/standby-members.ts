@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
@@ -124,13 +125,20 @@ export class StandbyMembers {
   /** Returns the list to store in a snapshot, whose position must have been chosen already. */
   async forSnapshot(): Promise<readonly Member[]> {
     if (this.isOutdated && this.#options.servesReads()) await this.confirm();
-    await this.refresh();
+    // After a takeover, the log may lack a change too. The snapshot would undo it, unless `poll` has
+    // had the time to follow it.
+    const deadlineMs = performance.now() + 2 * CONFIRM_MS;
+    while (
+      this.#mayHaveMissedChange(await this.#read(this.#connected)) &&
+      performance.now() < deadlineMs
+    )
+      await sleep(FAST_POLL_MS);
     return this.#named;
   }
 
-  /** Reads the connected members' lists now. Never rejects. */
-  async refresh(): Promise<void> {
-    await this.#read(this.#cluster.real.filter(({ id }) => this.#options.isConnected(id)));
+  /** Reads the connected members' lists now, or that of one. Never rejects. */
+  async refresh(only?: bigint): Promise<void> {
+    await this.#read(this.#connected.filter(({ id }) => only === undefined || id === only));
   }
 
   /**
@@ -191,6 +199,10 @@ export class StandbyMembers {
     } finally {
       this.#isPolling = false;
     }
+  }
+
+  get #connected(): readonly Member[] {
+    return this.#cluster.real.filter(({ id }) => this.#options.isConnected(id));
   }
 
   get #following(): readonly Member[] {
@@ -287,6 +299,11 @@ export class StandbyMembers {
     );
     const changed = this.#commonChange(seeded);
     return 2 * changed.length >= this.#cluster.real.length ? changed[0] : undefined;
+  }
+
+  #mayHaveMissedChange(views: readonly MemberView[]): boolean {
+    if (this.#following.length > 0 || this.#options.hasEndedReplication()) return false;
+    return this.#changedAtHalf(views) !== undefined;
   }
 
   /** Returns the views that have the most common list other than the session's. */
