@@ -272,7 +272,7 @@ export class ReplicaSession {
     return { members: this.cluster.real, http: this.#http, peerTls: this.options.standbyTls };
   }
 
-  /** Aborted when the session ends, with its error if it has failed. */
+  /** Aborted when the session ends, with an error unless it was stopped. */
   get ended(): AbortSignal {
     return this.#end.signal;
   }
@@ -520,7 +520,9 @@ export class ReplicaSession {
       hasSource: () => !(this.isDisconnected || this.#isAwaitingSource),
       onReplaced: next => {
         if (!this.#end.signal.aborted) this.#nextCluster = next;
-        this.#end.abort();
+        const text =
+          "the standby's members have changed, and etcd-syncer is reconnecting: try again";
+        this.#end.abort(new SyncerError('STANDBY_UNREACHABLE', text));
       },
       onPromoting: () => this.#fail(promotedElsewhere()),
     });
@@ -564,6 +566,7 @@ export class ReplicaSession {
       isChangingMembers: () => this.changes.isBusy,
       record,
       ...election,
+      checkCandidate: member => this.members.refresh(member),
       write: next => this.#writeRecord(next, record),
       forward: config.forwardWrites ? data => this.forwarder.write(data) : undefined,
       requestId: () => requestId(id),

@@ -55,6 +55,8 @@ export interface StandbyNodeOptions
    * not be helped to elect their own.
    */
   readonly confirmYield?: (() => boolean) | undefined;
+  /** Called before each vote after such a rejection. It may end the session, and never rejects. */
+  readonly checkCandidate?: (id: bigint) => Promise<void>;
   /** Returns a new ID for each injected request. */
   readonly requestId: () => bigint;
   readonly onFailed: (error: SyncerError) => void;
@@ -86,6 +88,7 @@ export class StandbyNode {
   #timer: NodeJS.Timeout | undefined;
   #hasFailed = false;
   #isClaimRefused = false;
+  #hasYielded = false;
   #sentBytes = 0;
   #leadershipTransfer: LeadershipTransfer | undefined;
 
@@ -148,8 +151,11 @@ export class StandbyNode {
   }
 
   received(message: Message): void {
-    if (this.#leadershipTransfer === undefined) this.#handleReady(this.leader.step(message));
-    else this.#send(this.#leadershipTransfer.step(message, performance.now()));
+    const transfer = this.#leadershipTransfer;
+    if (transfer === undefined) this.#handleReady(this.leader.step(message));
+    else if (this.#hasYielded && message.type === MessageType.Vote)
+      void this.#vote(transfer, message);
+    else this.#send(transfer.step(message, performance.now()));
     this.#continueCampaign();
   }
 
@@ -289,7 +295,16 @@ export class StandbyNode {
   }
 
   #yieldLeadership(): void {
-    if (this.#options.confirmYield?.() !== false) this.#startLeadershipTransfer(undefined);
+    if (this.#options.confirmYield?.() === false) return;
+    this.#hasYielded = true;
+    this.#startLeadershipTransfer(undefined);
+  }
+
+  /** The candidate's unknown entries may be those of a process that has yet to skip revisions. */
+  async #vote(transfer: LeadershipTransfer, request: Message): Promise<void> {
+    const { checkCandidate, signal } = this.#options;
+    await checkCandidate?.(request.from);
+    if (!signal.aborted) this.#send(transfer.step(request, performance.now()));
   }
 
   /** Takes an election's next step without waiting for a tick, since clients are waiting too. */
