@@ -19,3 +19,17 @@ test("a late rejection is not taken for a member's commit index", () => {
   expect(onUnknownHistory).not.toHaveBeenCalled();
   expect(member).toMatchObject({ committed: 10, probe: 10 });
 });
+
+test('only a response to the current greeting starts a probe', () => {
+  const log = () => ({ logMap: undefined, lastIndex: 0, term: 3, leadershipStart: 1 });
+  const send = vi.fn();
+  const followers = new Followers({ id: 9n, members: [1n], log, send, onUnknownHistory: vi.fn() });
+  const member = required(followers.get(1n), 'the member');
+  followers.greet(member);
+  followers.greet(member);
+  const states = [...send.mock.calls].map(([{ context }]) => {
+    followers.handleResponse(member, message({ type: MessageType.HeartbeatResp, context }));
+    return member.state;
+  });
+  expect(states).toEqual(['greeting', 'probing']);
+});

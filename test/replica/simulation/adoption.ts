@@ -38,12 +38,17 @@ export function writeDuring(world: World, step: string): void {
   });
 }
 
+/** An adoption waits for the source's first write. */
+export async function writeAtSource(world: World): Promise<void> {
+  const [{ members }] = world.clusters;
+  for (; members.every(({ state }) => state.revision === 1); await world.sleep(100))
+    world.write(world.dice.pick(members));
+}
+
 /** Returns false after a stray write, once both clusters have their own members again. */
 export async function untilAdopted(world: World): Promise<boolean> {
-  const { clusters, dice, invariants } = world;
-  const [source] = clusters;
-  for (; source.members.every(({ state }) => state.revision === 1); await world.sleep(100))
-    world.write(dice.pick(source.members));
+  const { clusters, invariants } = world;
+  await writeAtSource(world);
   const isAdopted = (): boolean => invariants.independent === undefined;
   const isRefused = (): boolean =>
     world.countOf('stray write') > 0 &&
@@ -54,10 +59,13 @@ export async function untilAdopted(world: World): Promise<boolean> {
 }
 
 /** Stops the service, starts again with the standby as the manual says, and starts the service. */
-export async function overwriteStandby(world: World, releases: boolean): Promise<void> {
-  const { instances, invariants, dice } = world;
+export async function overwriteStandby(
+  world: World,
+  releases: boolean,
+  host = world.dice.pick(world.instances),
+): Promise<void> {
+  const { instances, invariants } = world;
   const standby = world.otherThan(invariants.primary);
-  const host = dice.pick(instances);
   for (const instance of instances) {
     instance.isDisabled = true;
     if (instance.isUp) instance.crash();

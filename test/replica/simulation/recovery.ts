@@ -43,6 +43,30 @@ export const RELEASE: RecoveryCommand = {
   run: context => releaseSource(context, async () => true, new AbortController().signal),
 };
 
+interface Run {
+  readonly host: Host;
+  /** `done` or the error code, once it has ended by itself. */
+  outcome?: string;
+}
+
+/** Starts a command with the address of one of these members. */
+export function launch(world: World, command: RecoveryCommand, members: Cluster['members']): Run {
+  const host = new Host(world.network, `command${world.network.hosts.length}`);
+  const run: Run = { host };
+  const flags = { mode: 'replica', [command.option]: [world.dice.pick(members).peerUrl] };
+  host.start();
+  host.after(0, async () => {
+    const error = await command
+      .run(contextOn(world, host, flags))
+      .then(() => undefined, toSyncerError);
+    if (error?.code === 'INTERNAL') throw error;
+    run.outcome = error?.code ?? 'done';
+    world.note(`${command.name} ${run.outcome}`, host, error?.message);
+    host.after(0, () => host.crash());
+  });
+  return run;
+}
+
 /**
  * Repeats a command until it succeeds or refuses. Returns `done` or the error code.
  *
@@ -55,21 +79,11 @@ export async function insist(
   disturb: (host: Host) => void = () => undefined,
 ): Promise<string> {
   for (let runs = 0; runs < MAX_RUNS; runs += 1) {
-    const host = new Host(world.network, `command${world.network.hosts.length}`);
-    let outcome: string | undefined;
-    const flags = { mode: 'replica', [command.option]: [world.dice.pick(members).peerUrl] };
-    host.start();
-    host.after(0, async () => {
-      const error = await command
-        .run(contextOn(world, host, flags))
-        .then(() => undefined, toSyncerError);
-      if (error?.code === 'INTERNAL') throw error;
-      outcome = error?.code ?? 'done';
-      world.note(`${command.name} ${outcome}`, host, error?.message);
-      host.after(0, () => host.crash());
-    });
+    const run = launch(world, command, members);
+    const { host } = run;
     disturb(host);
     if (!(await world.until(() => !host.isUp, 200_000))) throw new Error(`${command.name} hangs`);
+    const { outcome } = run;
     if (outcome === 'done' || (outcome && REFUSALS.includes(outcome))) return outcome;
     await world.sleep(world.dice.roll(2_000));
   }

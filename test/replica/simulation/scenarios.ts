@@ -1,13 +1,15 @@
 import assert from 'node:assert';
 import { encodeAddition } from '../../../src/etcd/wire/conf-change.ts';
 import { EntryType } from '../../../src/etcd/wire/types.ts';
-import { STEPS, untilAdopted, writeDuring } from './adoption.ts';
+import { overwriteStandby, STEPS, untilAdopted, writeAtSource, writeDuring } from './adoption.ts';
+import { adoptDestination } from '../../../src/replica/setup/adopt.ts';
 import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
 import { Disk } from './machine/disk.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
-import { insist, RELEASE, STANDBY_ONLY } from './recovery.ts';
+import { standbyOnlyMarkIn } from '../../../src/replica/cluster/promotion-mark.ts';
+import { insist, launch, RELEASE, STANDBY_ONLY } from './recovery.ts';
 import { Resizer } from './resize.ts';
 import { BEGIN } from './schedule.ts';
 import type { World } from './world.ts';
@@ -62,10 +64,8 @@ export const SCENARIOS = {
   },
 
   'failover-with-unstarted-member': async (world: World): Promise<void> => {
-    const operator = new Operator(world);
+    const { operator } = await setUpWith(world, { mayGrow: true });
     const [, standby] = world.clusters;
-    world.populate({ sourceSize: 1, standbySize: 1, instances: 1, mayGrow: true });
-    await operator.converge();
     await new Resizer(world, standby).mistype();
     const member = world.dice.pick(standby.members);
     void operator.failOver();
@@ -80,10 +80,8 @@ export const SCENARIOS = {
   },
 
   'only-member-replaced': async (world: World): Promise<void> => {
-    const operator = new Operator(world);
+    const { operator } = await setUpWith(world, { mayGrow: true });
     const [, standby] = world.clusters;
-    world.populate({ sourceSize: 1, standbySize: 1, instances: 1, mayGrow: true });
-    await operator.converge();
     const { active } = operator;
     const resizer = new Resizer(world, standby);
     for (let round = 0; round < 3; round += 1) {
@@ -95,6 +93,29 @@ export const SCENARIOS = {
     }
   },
 
+  'takeover-after-growth': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUpWith(world, { instances: 2, mayGrow: true });
+    world.network.partition([passive], [active], 60_000);
+    passive.freeze();
+    await new Resizer(world, world.clusters[1]).grow(false);
+    active.crash();
+    passive.thaw();
+    await waitFor(world, 'a takeover', () => isReplicating(passive));
+    for (const { cutUntil } of world.instances) cutUntil.clear();
+    active.start();
+    await operator.converge();
+  },
+
+  'overwrite-without-source': async (world: World): Promise<void> => {
+    const { operator, passive } = await setUpWith(world, { instances: 2, adopts: true });
+    const faults = new Faults(world, operator, []);
+    world.once('after adoption saving', passive, () => {
+      for (const member of world.clusters[0].members) faults.crashMember(member, 5_000);
+    });
+    await overwriteStandby(world, false, passive);
+    await operator.converge();
+  },
+
   'crash-during-adoption': async (world: World): Promise<void> => {
     const operator = new Operator(world);
     world.populate({ sourceSize: 1, standbySize: 3, instances: 2, adopts: true });
@@ -104,6 +125,27 @@ export const SCENARIOS = {
     assert(await untilAdopted(world), 'the adoption was refused');
     await operator.converge();
     assert.equal(crashPoints.size, 0);
+  },
+
+  'rollback-unknown-to-one': async (world: World): Promise<void> => {
+    world.populate({ sourceSize: 1, standbySize: 3, instances: 1, adopts: true });
+    const [instance] = world.instances as [Instance];
+    const { members } = world.clusters[1];
+    await writeAtSource(world);
+    const findReserved = () =>
+      members.find(each => !each.leading && each.membership.voters.length > 3);
+    assert(await world.until(() => findReserved() !== undefined, 30_000, 1), 'no reservation');
+    const lagging = members.filter(member => member === findReserved());
+    world.network.partition(lagging, members, 300_000);
+    instance.isDisabled = true;
+    instance.crash();
+    const request = { confirm: async () => undefined, signal: new AbortController().signal };
+    const outcome = await instance.runCommand(context => adoptDestination(context, request));
+    assert(
+      members.some(({ membership }) => membership.removed.size > 0),
+      'no rollback',
+    );
+    assert.doesNotMatch(outcome, /has its virtual members/);
   },
 
   'member-crash-before-adoption': async (world: World): Promise<void> => {
@@ -154,6 +196,40 @@ export const SCENARIOS = {
     assert.equal(await insist(world, STANDBY_ONLY, standby), 'done');
     await operator.converge();
     assert(world.invariants.primary === standby, 'the instance has undone the promotion');
+  },
+
+  'standby-only-unknown-to-one': async (world: World): Promise<void> => {
+    const { operator } = await setUp(world, 2, 1, 3);
+    const [, standby] = world.clusters;
+    const absent = [...world.instances, ...standby.members.slice(0, 1)];
+    for (const host of absent) host.crash();
+    await interruptStandbyOnly(world);
+    for (const host of absent) host.start();
+    const hasTakenOver = (): boolean => world.instances.some(each => each.status?.ha?.takeovers);
+    assert(!(await world.until(hasTakenOver, 10_000)), 'an instance competes with the command');
+    assert.equal(await insist(world, STANDBY_ONLY, standby), 'done');
+    await operator.converge();
+  },
+
+  'standby-only-beside-failover': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1);
+    const [, standby] = world.clusters;
+    world.once('after an ended standby.json', active, () =>
+      world.network.partition([active], standby.members, 60_000),
+    );
+    await operator.failOver();
+    await waitFor(world, 'the partition', () => active.cutUntil.size > 0);
+    active.freeze();
+    await interruptStandbyOnly(world);
+    for (const { cutUntil } of world.network.hosts) cutUntil.clear();
+    active.thaw();
+    const isWritable = (): boolean => standby.members.some(({ leading }) => leading);
+    assert(
+      !(await world.until(isWritable, 10_000)),
+      'a member leads before the revisions are skipped',
+    );
+    assert.equal(await insist(world, STANDBY_ONLY, standby), 'done');
+    await operator.converge();
   },
 
   'release-before-claim': async (world: World): Promise<void> => {
@@ -462,14 +538,17 @@ interface Pair {
   readonly passive: Instance;
 }
 
-async function setUp(
+function setUp(world: World, instances: 1 | 2, sourceSize = 1, standbySize = 1): Promise<Pair> {
+  return setUpWith(world, { sourceSize, standbySize, instances });
+}
+
+async function setUpWith(
   world: World,
-  instances: 1 | 2,
-  sourceSize = 1,
-  standbySize = 1,
+  layout: Partial<Parameters<World['populate']>[0]>,
 ): Promise<Pair> {
   const operator = new Operator(world);
-  world.populate({ sourceSize, standbySize, instances });
+  world.populate({ sourceSize: 1, standbySize: 1, instances: 1, ...layout });
+  if (layout.adopts) assert(await untilAdopted(world), 'the adoption was refused');
   await operator.converge();
   const { active } = operator;
   return { operator, active, passive: world.instances.find(each => each !== active) ?? active };
@@ -505,6 +584,18 @@ async function failOverWithUnequalLists(
   assert(await operator.failOver(), 'the failover was refused');
   await operator.converge();
   assert(world.countOf('after failback completed') > 0, 'no failback was needed');
+}
+
+/** Runs `promote --standby-only`, and kills it once most members list its first mark. */
+async function interruptStandbyOnly(world: World): Promise<void> {
+  const [source, { members }] = world.clusters;
+  const running = members.filter(({ isUp }) => isUp);
+  const isMarked = (): boolean =>
+    running.every(({ membership }) => standbyOnlyMarkIn([...membership.members.values()]));
+  world.invariants.promotionRequested(world.console, source);
+  const { host } = launch(world, STANDBY_ONLY, running);
+  assert(await world.until(isMarked, 30_000, 1), 'the promotion was not marked');
+  host.crash();
 }
 
 function isReplicating({ status }: Instance): boolean {

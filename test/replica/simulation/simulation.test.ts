@@ -6,6 +6,8 @@ import type { ScenarioName } from './scenarios.ts';
 /** The 18 plans from here have every operation and fault. More run if one does not occur. */
 const FIRST_SEED = 229_816;
 const MAX_SEEDS = 60;
+/** A scenario's races do not occur with every seed. */
+const SCENARIO_SEEDS = [1, 2, 3];
 
 const TITLES: Readonly<Record<ScenarioName, string>> = {
   'no-faults': 'without faults, every operation succeeds and a switchover needs no snapshot',
@@ -37,11 +39,20 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
     'a failover removes an unstarted member, even if the other one forgets the last removals',
   'only-member-replaced':
     'the standby is found after its only member was replaced between two polls',
+  'takeover-after-growth': 'an instance that has missed an addition does not undo it by reseeding',
+  'overwrite-without-source':
+    "another instance's learner is replaced if `adopt` could not remove it",
   'crash-during-adoption': 'one of two instances adopts a cluster, despite a crash at each step',
+  'rollback-unknown-to-one':
+    'a member that has missed a rollback does not make its cluster look adopted',
   'member-crash-before-adoption': 'an adoption waits for a member that crashes during its checks',
   'own-learner-at-standby': "the standby refuses to add etcd-syncer's own learner",
   'write-during-adoption': 'a write rolls an adoption back, even if the data directory is lost',
   'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
+  'standby-only-unknown-to-one':
+    'instances wait for a standby-only promotion that one member has missed',
+  'standby-only-beside-failover':
+    'a failover helps no member to lead while a standby-only promotion is unfinished',
   'release-before-claim':
     'two releases at once free a fenced source, and the switchover rolls back',
   'stall-during-release': 'a claim that begins after a release is refused',
@@ -60,8 +71,10 @@ afterAll(() => simulation[Symbol.asyncDispose]());
 
 for (const scenario of Object.keys(TITLES) as ScenarioName[]) {
   test(TITLES[scenario], async () => {
-    const { failure } = await simulation.run({ seed: 1, scenario });
-    expect(failure, `--scenario ${scenario}`).toBeUndefined();
+    for (const seed of SCENARIO_SEEDS) {
+      const { failure } = await simulation.run({ seed, scenario });
+      expect(failure, `--scenario ${scenario} --seed ${seed}`).toBeUndefined();
+    }
   });
 }
 
