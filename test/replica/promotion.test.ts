@@ -114,6 +114,12 @@ test('nothing is lost if the source answers until the end', async () => {
   expect(standby.done).toContain('end');
 });
 
+test('a promotion whose session is stopped has no internal error', async () => {
+  const standby = new CaughtUpStandby(3);
+  standby.transferLeadership = () => Promise.reject(AbortSignal.abort().reason);
+  expect((await promote(standby)).error?.code).toBe('INTERRUPTED');
+});
+
 test.each([1, 2])('a source that dies after %i answers counts as lost', async answers => {
   const refused = new CaughtUpStandby(answers);
   const status = await promote(refused);

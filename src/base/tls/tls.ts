@@ -1,6 +1,6 @@
 import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { errorText, SyncerError, toSyncerError } from '../errors/errors.ts';
+import { errorText, isAbort, SyncerError, toSyncerError } from '../errors/errors.ts';
 import type { Logger } from '../logger.ts';
 import {
   findExpiredCertificates,
@@ -118,8 +118,7 @@ export class TlsSource {
    * subjects; otherwise undefined. Probes each server at most once every few seconds.
    */
   async explain(url: string, failure: unknown): Promise<SyncerError | undefined> {
-    const isAborted = failure instanceof Error && failure.name === 'AbortError';
-    if (isAborted || NOT_REACHED.test(reasonOf(failure))) return undefined;
+    if (isAbort(failure) || NOT_REACHED.test(reasonOf(failure))) return undefined;
     const { host } = new URL(url);
     const nowMs = performance.now();
     const cached = this.#probed.get(host);

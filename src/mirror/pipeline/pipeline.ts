@@ -1,5 +1,5 @@
 import { isAboutSource } from '../../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { isAbort, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { repeat } from '../../base/util/pause.ts';
@@ -591,8 +591,4 @@ export class Pipeline {
     this.#failure ??= error;
     this.#requestStop(error);
   }
-}
-
-function isAbort(error: unknown): boolean {
-  return error instanceof Error && error.name === 'AbortError';
 }

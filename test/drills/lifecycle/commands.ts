@@ -53,6 +53,10 @@ export async function attempt(
     }
     operation.isDone = (await command.exited()) === 0;
     if (!operation.isDone) world.log(`  ${name}: ${reasonOf(command)}`);
+    ok(
+      operation.isDone || !reasonOf(command).includes('INTERNAL'),
+      `${name} has an internal error`,
+    );
     return { outcome: operation.isDone ? 'done' : 'refused', command, watch };
   };
   return await watch();

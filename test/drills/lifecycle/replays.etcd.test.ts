@@ -26,6 +26,10 @@ const LIVES = [
     'an instance with a new disk finds a standby-only promotion of the reversed direction',
     'setup=adopted instances=2 switchover recover standby-only:once:lost recover',
   ],
+  [
+    'a failover to a standby that has lost its disk is refused with a reason',
+    'setup=adopted lose-standby-disk:0 failover:cut recover',
+  ],
 ];
 
 test.each(LIVES)('%s', { timeout: 600_000 }, async (_, text) => {
