@@ -198,6 +198,18 @@ export const SCENARIOS = {
     assert(world.invariants.primary === standby, 'the instance has undone the promotion');
   },
 
+  'standby-only-twice': async (world: World): Promise<void> => {
+    const { active } = await setUp(world, 1);
+    const [source, standby] = world.clusters;
+    world.invariants.promotionRequested(world.console, source);
+    active.crash();
+    await world.sleep(3_000);
+    const outcomes = await Promise.all([0, 1].map(() => insist(world, STANDBY_ONLY, standby)));
+    assert.deepEqual(outcomes, ['done', 'done']);
+    for (const { transport } of standby.members)
+      assert(transport.replacedStreams < 6, 'the runs kept taking the stream from each other');
+  },
+
   'standby-only-unknown-to-one': async (world: World): Promise<void> => {
     const { operator } = await setUp(world, 2, 1, 3);
     const [, standby] = world.clusters;
@@ -305,6 +317,25 @@ export const SCENARIOS = {
     await operator.switchOver(active);
     await waitFor(world, 'the new direction', () => recordOn(passive.disk).count === 1);
     active.thaw();
+    await operator.converge();
+  },
+
+  'deposed-while-promoting': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    const [, { members }] = world.clusters;
+    const termOf = (): number => Math.max(...members.map(({ log }) => log.last.term));
+    world.once('before an ended standby.json', active, () => {
+      world.network.partition([active], [passive], 8_000);
+      active.freeze();
+    });
+    await operator.switchOver(active);
+    await waitFor(world, 'the partition', () => active.cutUntil.size > 0);
+    const term = termOf();
+    assert(await world.until(() => termOf() > term, 30_000, 1), 'no takeover');
+    passive.crash();
+    active.thaw();
+    await waitFor(world, 'the new direction', () => recordOn(active.disk).count === 1);
+    passive.start();
     await operator.converge();
   },
 

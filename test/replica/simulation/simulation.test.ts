@@ -20,6 +20,7 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
     'a stalled instance keeps running when the switchover has ended without it',
   'two-instances-switch-over': 'a switchover completes when two instances run it at once',
   'claim-beside-rollback': 'a claim completes while the other instance tries to roll back',
+  'deposed-while-promoting': 'a deposed instance finishes the switchover if its successor dies',
   'outdated-claim': 'an instance that resumes a claim does not replace a newer record of it',
   'failback-after-partial-adoption': 'a failback works if a fenced member has missed an addition',
   'failback-after-partial-release': 'a failback works if a fenced member has missed a removal',
@@ -49,6 +50,7 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'own-learner-at-standby': "the standby refuses to add etcd-syncer's own learner",
   'write-during-adoption': 'a write rolls an adoption back, even if the data directory is lost',
   'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
+  'standby-only-twice': 'of two standby-only promotions at once, one gives way',
   'standby-only-unknown-to-one':
     'instances wait for a standby-only promotion that one member has missed',
   'standby-only-beside-failover':
