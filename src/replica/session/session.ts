@@ -12,7 +12,7 @@ import type { SourceAccess } from '../../sources/raft/source-access.ts';
 import { SourceLink } from '../../sources/raft/source-link.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
-import { PeerHttp, peerHeaders } from '../../transport/peer-http.ts';
+import { PeerHttp } from '../../transport/peer-http.ts';
 import { promotedElsewhere } from '../cluster/promotion-mark.ts';
 import {
   isVirtual,
@@ -32,14 +32,15 @@ import { Readiness } from '../readiness/readiness.ts';
 import { markStandbyDiverged } from '../records/end-markers.ts';
 import { readRecord, writeRecord } from '../records/leader-record.ts';
 import { Forwarder } from '../requests/forwarder.ts';
-import { Seeder } from '../seeding/seeder.ts';
-import { SnapshotSender } from '../seeding/snapshot-sender.ts';
-import { WatchReset } from '../seeding/watch-reset.ts';
+import type { Seeder } from '../seeding/seeder.ts';
+import type { SnapshotSender } from '../seeding/snapshot-sender.ts';
+import type { WatchReset } from '../seeding/watch-reset.ts';
 import type { CommitGate } from './commit-gate.ts';
 import { DirectWrites } from './direct-writes.ts';
 import { IndexLeveler } from './index-leveler.ts';
 import { MemberChanges } from './member-changes.ts';
 import { ReplicaMonitor } from './monitor.ts';
+import { createSeedingParts } from './seeding-parts.ts';
 import { StandbyNode, type StandbyNodeOptions } from './standby-node.ts';
 import { nodeMembers, trackMembers } from './track-members.ts';
 import { VersionChecker } from './version-checker.ts';
@@ -150,28 +151,23 @@ export class ReplicaSession {
     this.members = this.#createMembers();
     this.#versions = this.#createVersionChecker();
 
-    const clusterVersion = (): string => this.#versions.clusterVersion;
-    this.sender = this.#createSender('for-standby');
-    const seeder = new Seeder({
+    const { seeder, sender, watchReset } = createSeedingParts(context, {
       client,
       sizes: source.sizes,
       snapshots,
-      sender: this.sender,
+      cluster,
+      http: this.#http,
       members: index => this.changes.listForSnapshot(index),
-      clusterVersion,
-      logger,
+      clusterVersion: () => this.#versions.clusterVersion,
+      serverVersion: () => this.standby.versions.serverVersion,
+      clientPorts: () => this.clientPorts,
       signal,
     });
-    this.watchReset = new WatchReset(context, {
-      clientPorts: () => this.clientPorts,
-      file: config.dataDir.standbySnapshot,
-      dir: snapshots.dir,
-      sender: this.#createSender('watch-reset'),
-      clusterVersion,
-    });
+    this.sender = sender;
+    this.watchReset = watchReset;
 
     this.node = this.#createNode(record, seeder);
-    const { node, link, forwarder, sender, hashes } = this;
+    const { node, link, forwarder, hashes } = this;
     this.leveler = new IndexLeveler(context, {
       node,
       forwarder,
@@ -540,19 +536,6 @@ export class ReplicaSession {
       report: error => this.#context.errors.report(error),
       onFailed: this.#fail,
     });
-  }
-
-  #createSender(name: 'for-standby' | 'watch-reset'): SnapshotSender {
-    const { cluster, storage } = this.options;
-    const [{ id, peerUrls }] = cluster.virtual;
-    const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
-    const headers = (): Record<string, string> =>
-      peerHeaders(identity, this.standby.versions.serverVersion ?? '3.5.0');
-    const { dir } = storage.snapshots;
-    return new SnapshotSender(
-      { dir, http: this.#http, from: id, headers, signal: this.#signal },
-      name,
-    );
   }
 
   #createNode(record: LeaderRecord | undefined, seeder: Seeder): StandbyNode {

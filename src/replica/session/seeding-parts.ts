@@ -1,0 +1,44 @@
+import type { RunContext } from '../../config/context.ts';
+import { type PeerHttp, peerHeaders } from '../../transport/peer-http.ts';
+import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import type { ClientPortsOptions } from '../peer/client-ports.ts';
+import { Seeder, type SeederOptions } from '../seeding/seeder.ts';
+import { SnapshotSender } from '../seeding/snapshot-sender.ts';
+import { WatchReset } from '../seeding/watch-reset.ts';
+
+interface SeedingOptions extends Omit<SeederOptions, 'sender' | 'logger'> {
+  readonly cluster: StandbyCluster;
+  /** The client for the standby's peer ports. */
+  readonly http: PeerHttp;
+  readonly serverVersion: () => string | undefined;
+  readonly clientPorts: () => ClientPortsOptions;
+}
+
+interface SeedingParts {
+  readonly seeder: Seeder;
+  /** The seeder's. */
+  readonly sender: SnapshotSender;
+  readonly watchReset: WatchReset;
+}
+
+/** Creates the parts of a session that send snapshots, as the leading virtual member. */
+export function createSeedingParts(context: RunContext, options: SeedingOptions): SeedingParts {
+  const { cluster, http, serverVersion, clientPorts, clusterVersion, signal } = options;
+  const { dir } = options.snapshots;
+  const [{ id, peerUrls }] = cluster.virtual;
+  const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
+  const headers = (): Record<string, string> => peerHeaders(identity, serverVersion() ?? '3.5.0');
+  const sending = { dir, http, from: id, headers, signal };
+  const sender = new SnapshotSender(sending, 'for-standby');
+  return {
+    seeder: new Seeder({ ...options, sender, logger: context.logger }),
+    sender,
+    watchReset: new WatchReset(context, {
+      clientPorts,
+      file: context.config.dataDir.standbySnapshot,
+      dir,
+      sender: new SnapshotSender(sending, 'watch-reset'),
+      clusterVersion,
+    }),
+  };
+}
