@@ -30,6 +30,12 @@ export async function fetchMembers(http: PeerHttp, url: string): Promise<Cluster
   return { clusterId: BigInt(`0x${clusterId}`), members };
 }
 
+/** True for a member that was restarted after it had joined, but before it received any entry. */
+export async function listsNoMembers(http: PeerHttp, url: string): Promise<boolean> {
+  const { status, body } = await http.get(peerUrl(url, '/members'));
+  return status === 200 && ['null', '[]'].includes(body.toString('utf8').trim());
+}
+
 /**
  * Queries all the given peers, since a lagging one may not know about the learner yet. Returns the
  * views of those that responded, all from one cluster. Throws SOURCE_UNREACHABLE with each peer's

@@ -63,6 +63,8 @@ export interface StreamReaderOptions {
    * Called when the stream times out. The stream that the member dialed is then presumed dead too.
    */
   readonly onTimeout: () => void;
+  /** Called after each attempt, with its HTTP status if it got one. */
+  readonly onDialed?: (status: number | undefined) => void;
   readonly onOpened: () => void;
   readonly onLost: (lifetimeMs: number) => void;
   /**
@@ -109,7 +111,9 @@ export class StreamReader {
     const { signal } = this.#abort;
     while (!signal.aborted) {
       const dialedMs = performance.now();
-      const isQuick = (await this.#dial(signal)) === 404 && this.#quickRedials < MAX_QUICK_REDIALS;
+      const status = await this.#dial(signal);
+      if (!signal.aborted) this.#options.onDialed?.(status);
+      const isQuick = status === 404 && this.#quickRedials < MAX_QUICK_REDIALS;
       if (isQuick) this.#quickRedials += 1;
       const nextMs = dialedMs + (isQuick ? QUICK_REDIAL_MS : REDIAL_MS);
       const pauseMs = Math.max(nextMs, this.#givesWayUntilMs) - performance.now();

@@ -171,6 +171,26 @@ for (const minor of RUNS_ALL_VERSIONS ? ['3.5', '3.6', '3.7'] : ['3.5']) {
     expect(await a.ctl('put', 'key', 'value')).toBe('OK\n');
   }, 300_000);
 
+  test(`a member of ${minor} joins although it is restarted before its first snapshot`, async () => {
+    await using pair = await OrdinaryPair.start({ programs, size: 1 });
+    await using a = new Site(pair.a);
+    await using b = new Site(pair.b);
+    const syncer = await startInstance(pair);
+    await a.replicatesTo(b);
+    await syncer.caughtUp();
+    const added = await b.add('b2', 'patiently');
+    const { member, initialCluster } = added;
+    await syncer.kill('SIGTERM');
+    member.start([`--initial-cluster=${initialCluster}`, '--initial-cluster-state=existing']);
+    await until(async () => (await fetch(`${member.peerUrl}/version`)).ok, 'the peer port');
+    await member.stop('SIGKILL');
+
+    syncer.start();
+    await b.start(added);
+    b.members.push(member);
+    await a.replicatesTo(b);
+  }, 300_000);
+
   longTest(
     `both clusters of ${minor} go from 1 to 5 members and back under --ha`,
     async () => {

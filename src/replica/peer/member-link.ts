@@ -1,4 +1,6 @@
 import type { ServerResponse } from 'node:http';
+import { errorText } from '../../base/errors/errors.ts';
+import { listsNoMembers } from '../../transport/discovery.ts';
 import type { Logger } from '../../base/logger.ts';
 import { encodeAppendFrame } from '../../etcd/wire/append-frame.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
@@ -20,6 +22,12 @@ import { Poster } from './poster.ts';
 export const STABLE_MS = 2_000;
 /** Time for a member to notice a closed stream, and to campaign again. */
 const AWAIT_POST_MS = 10_000;
+const RESPONSES: ReadonlySet<number> = new Set([
+  MessageType.AppResp,
+  MessageType.HeartbeatResp,
+  MessageType.PreVoteResp,
+  MessageType.VoteResp,
+]);
 
 export interface MemberLinkOptions {
   readonly member: PeerMember;
@@ -45,6 +53,9 @@ export interface MemberLinkOptions {
  *
  * If that address has moved from a dead host, the member keeps its old streams for minutes. Messages
  * are posted meanwhile, once a message from the member has proved that it reaches this process.
+ *
+ * A member that is restarted before its first snapshot knows no peers, and so neither opens nor
+ * accepts a stream. Both sides post until it has installed one.
  */
 export class MemberLink {
   readonly #options: MemberLinkOptions;
@@ -58,6 +69,8 @@ export class MemberLink {
   /** Runs while the reader is closed to make the member post. */
   #redial: NodeJS.Timeout | undefined;
   #isPaused = false;
+  /** Set while the member refuses the stream, because it does not know the virtual member. */
+  #refusal: { checkedMs: number; hasNoPeers: boolean } | undefined;
 
   constructor(options: MemberLinkOptions) {
     this.#options = options;
@@ -89,6 +102,7 @@ export class MemberLink {
     clearTimeout(this.#redial);
     this.#redial = undefined;
     this.#reader.stop();
+    this.#refusal = undefined;
     this.#stopPosting();
     this.#drop();
   }
@@ -111,6 +125,18 @@ export class MemberLink {
     this.#reopenReader();
   }
 
+  /** True if the messages that the member posts should be passed to `receivePost`. */
+  get readsPosts(): boolean {
+    return this.#refusal?.hasNoPeers === true;
+  }
+
+  /** Takes only responses, because anyone who reaches the port can post. */
+  receivePost(message: Message): void {
+    const { member, identity, onMessage } = this.#options;
+    const isOfLink = message.from === member.id && message.to === identity.memberId;
+    if (this.readsPosts && isOfLink && RESPONSES.has(message.type)) onMessage(message);
+  }
+
   /** Adopts a stream that the member has dialed, replacing any older stream of the same kind. */
   attach(kind: StreamKind, response: ServerResponse): void {
     const older = this.#served[kind];
@@ -123,6 +149,7 @@ export class MemberLink {
     older?.destroy();
     this.#reopenReader();
     if (!this.#isDialed) return;
+    this.#refusal = undefined;
     this.#stopPosting();
     this.#options.onConnected();
   }
@@ -146,7 +173,7 @@ export class MemberLink {
   }
 
   #createReader(): StreamReader {
-    const { onMessage, onDisconnected } = this.#options;
+    const { onMessage } = this.#options;
     return new StreamReader({
       ...this.#options,
       kind: 'message',
@@ -159,23 +186,52 @@ export class MemberLink {
         onMessage(message);
       },
       onTimeout: () => this.#drop(),
+      onDialed: status => void this.#onDialed(status),
       onOpened: () => {
+        this.#refusal = undefined;
         this.#changedMs = performance.now();
       },
-      onLost: () => {
-        if (!this.#isPosting) return;
-        this.#stopPosting();
-        onDisconnected();
-      },
+      onLost: () => this.#setPosting(false),
     });
+  }
+
+  /** A member that knows other peers may be an independent cluster, which must not be disturbed. */
+  async #onDialed(status: number | undefined): Promise<void> {
+    if (status !== 404) {
+      if (this.readsPosts) this.#setPosting(false);
+      this.#refusal = undefined;
+      return;
+    }
+    const nowMs = performance.now();
+    this.#refusal ??= { checkedMs: nowMs, hasNoPeers: false };
+    const refusal = this.#refusal;
+    if (nowMs - refusal.checkedMs < STABLE_MS) return;
+    refusal.checkedMs = nowMs;
+    const { http, member, logger } = this.#options;
+    try {
+      refusal.hasNoPeers = await listsNoMembers(http, await http.urlOf(member));
+    } catch (error) {
+      logger.debug({ reason: errorText(error) }, 'could not read the member list');
+    }
+    if (refusal === this.#refusal) this.#setPosting(refusal.hasNoPeers);
+  }
+
+  #setPosting(isPosting: boolean): void {
+    if (isPosting === this.#isPosting) return;
+    if (isPosting) {
+      this.#isPosting = true;
+      this.#options.onConnected();
+    } else {
+      this.#stopPosting();
+      this.#options.onDisconnected();
+    }
   }
 
   /** A member without a leader campaigns about once per election timeout. */
   #onCampaign(): void {
     if (this.isConnected || performance.now() - this.#changedMs < STABLE_MS) return;
     if (this.#hasPosted) {
-      this.#isPosting = true;
-      this.#options.onConnected();
+      this.#setPosting(true);
       return;
     }
     // A member posts only to those virtual members that do not read a stream from it.

@@ -6,6 +6,8 @@ import { pathOf } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { encodeMemberJson } from '../../etcd/wire/conf-change.ts';
+import type { Message } from '../../etcd/wire/types.ts';
+import { MessageReceiver } from '../../transport/message-receiver.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { StreamKind } from '../../transport/types.ts';
 import { INSTANCE_PATH, type InstanceInfo } from '../cluster/instance-info.ts';
@@ -19,6 +21,8 @@ const LEASE_PATHS: ReadonlySet<string> = new Set(['/leases', '/leases/internal']
 const ID = /^[0-9a-f]{1,16}$/;
 /** Larger than any message that a member posts while it has no stream. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024;
+/** The posted messages that are read carry no data. */
+const MAX_READ_BYTES = 16 * 1024;
 
 /**
  * The source leader's response to a lease request: `not found` if the lease no longer exists,
@@ -54,8 +58,8 @@ export interface VirtualMemberRoutesOptions {
   readonly logger: Logger;
   /** Called when a member's request starts. The returned function is called when it ends. */
   readonly serveMember: (socket: Socket) => () => void;
-  /** Called when a member posts a message. */
-  readonly onPost?: (from: bigint) => void;
+  /** Called when a member posts a message. Returns a receiver, unless it is to be discarded. */
+  readonly onPost?: (from: bigint) => ((message: Message) => void) | undefined;
   readonly onStream: (from: bigint, to: bigint, kind: StreamKind, response: ServerResponse) => void;
 }
 
@@ -67,6 +71,7 @@ export interface VirtualMemberRoutesOptions {
  */
 export class VirtualMemberRoutes {
   readonly #options: VirtualMemberRoutesOptions;
+  readonly #receiver = new MessageReceiver(MAX_READ_BYTES, MAX_BODY_BYTES);
 
   constructor(options: VirtualMemberRoutesOptions) {
     this.#options = options;
@@ -168,28 +173,44 @@ export class VirtualMemberRoutes {
     }
   }
 
-  /**
-   * Reads a posted message and discards it. Members post only while they have no stream, and raft
-   * retransmits what is lost.
-   */
   #message(request: IncomingMessage, response: ServerResponse): void {
     if (request.method !== 'POST') replyError(response, 405, 'Method Not Allowed');
     else if (!this.#isSameCluster(request)) replyError(response, 412, 'cluster ID mismatch');
     else {
       const from = request.headers['x-server-from'];
-      if (typeof from === 'string' && ID.test(from)) this.#options.onPost?.(BigInt(`0x${from}`));
-      let bytes = 0;
-      request.on('data', (chunk: Buffer) => {
-        bytes += chunk.length;
-        if (bytes > MAX_BODY_BYTES) request.destroy();
-      });
-      request.once('end', () => response.writeHead(204).end());
+      const isId = typeof from === 'string' && ID.test(from);
+      const deliver = isId ? this.#options.onPost?.(BigInt(`0x${from}`)) : undefined;
+      if (deliver === undefined) discard(request, response);
+      else void this.#receive(request, response, deliver);
+    }
+  }
+
+  async #receive(
+    request: IncomingMessage,
+    response: ServerResponse,
+    deliver: (message: Message) => void,
+  ): Promise<void> {
+    try {
+      deliver((await this.#receiver.receive(request)).message);
+      response.writeHead(204).end();
+    } catch (error) {
+      replyError(response, 400, errorText(error));
     }
   }
 
   #isSameCluster(request: IncomingMessage): boolean {
     return request.headers['x-etcd-cluster-id'] === formatId(this.#options.clusterId);
   }
+}
+
+/** Members post only while they have no stream, and raft retransmits what is lost. */
+function discard(request: IncomingMessage, response: ServerResponse): void {
+  let bytes = 0;
+  request.on('data', (chunk: Buffer) => {
+    bytes += chunk.length;
+    if (bytes > MAX_BODY_BYTES) request.destroy();
+  });
+  request.once('end', () => response.writeHead(204).end());
 }
 
 function replyError(response: ServerResponse, status: number, reason: string): void {

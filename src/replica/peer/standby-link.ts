@@ -93,9 +93,10 @@ export class StandbyLink {
       serveMember: socket => connections.protect(socket),
       onPost: from => {
         const link = this.links.get(from);
-        if (!(link instanceof MemberLink)) return;
+        if (!(link instanceof MemberLink)) return undefined;
         this.#isDialed = true;
         link.posted();
+        return link.readsPosts ? message => link.receivePost(message) : undefined;
       },
       onStream: (from, to, kind, response) => {
         this.#isDialed = true;
