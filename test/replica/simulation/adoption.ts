@@ -85,6 +85,7 @@ export async function overwriteStandby(
   );
   for (const instance of [host, ...instances.filter(each => each !== host)]) {
     instance.isDisabled = false;
+    if (instance !== host) instance.updateEndpoints();
     instance.restartOn(instance === host ? host.disk : withSavedDataOnly(instance.disk));
     await world.until(() => host.isReady, 60_000);
   }

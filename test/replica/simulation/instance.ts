@@ -44,7 +44,7 @@ export class Instance extends Host {
   /** Why it last exited, until the operator has acted on that. */
   exitError: SyncerError | undefined;
   readonly #world: World;
-  readonly #flags: GivenFlags;
+  #flags: GivenFlags;
   #server: Server | undefined;
   #isStopping = false;
   /** The name of the write in flight to each path. */
@@ -98,6 +98,14 @@ export class Instance extends Host {
     if (!(await this.#world.until(() => !this.isUp, 200_000))) throw new Error('a command hangs');
     this.#world.note('command ended', this, outcome);
     return outcome;
+  }
+
+  /** An empty data directory does not know the members that have replaced those in the options. */
+  updateEndpoints(): void {
+    const [sourceEndpoints, destEndpoints] = this.#world.clusters.map(({ members }) =>
+      members.map(({ clientUrl }) => clientUrl),
+    );
+    this.#flags = { ...this.#flags, sourceEndpoints, destEndpoints };
   }
 
   restartOn(disk: Disk): void {
