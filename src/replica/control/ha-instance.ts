@@ -181,6 +181,7 @@ export class HaInstance implements Instance {
     const feed = new Feed({ log: storage.log, dataDir, logger });
     const replicate = async (): Promise<void> => {
       const start = await this.#prepare(role, takeover?.cluster ?? round.cluster, period.signal);
+      if (start === undefined) return;
       await feed.shareFiles();
       this.#feed = feed;
       const confirmYield = (): boolean => period.confirmYield(isBeingPromoted(start.cluster));
@@ -353,12 +354,12 @@ export class HaInstance implements Instance {
     });
   }
 
-  /** Finds the learner and the virtual member that the role's session acts as. */
+  /** Finds the learner and the virtual member that the role's session acts as, unless it must wait. */
   async #prepare(
     role: LeadingRole,
     cluster: StandbyCluster,
     signal: AbortSignal,
-  ): Promise<SessionStart> {
+  ): Promise<SessionStart | undefined> {
     const { source, sourceId: clusterId, start } = this.#parts;
     if (role === 'claiming') return { ...required(start.planned, "the switchover's plan"), signal };
     if (role === 'promoting') {
@@ -375,13 +376,21 @@ export class HaInstance implements Instance {
     await requireNoPromotion(this.#http, cluster);
     if (role === 'offline') return { cluster, learner: this.#formerLearner, signal };
     const formerId = this.#summary?.learner;
+    const { knowsAllLearners } = this.#finder;
     const learner = await replaceLearner(this.#context, {
       source,
       clusterId,
       formerId,
       lostId: this.#lostLearner,
       signal,
+    }).catch((thrown: unknown) => {
+      const error = toSyncerError(thrown);
+      if (error.code !== 'SEAT_SLOT_TAKEN' || knowsAllLearners) throw thrown;
+      // That learner may belong to an instance that will return, and identify it.
+      this.#context.errors.report(error);
+      return undefined;
     });
+    if (learner === undefined) return undefined;
     const onRetry = (error: SyncerError): void => void this.#context.errors.record(error);
     await verifySourceHistory(this.#context, { source, learner, formerId, signal, onRetry });
     return { cluster, learner, signal };

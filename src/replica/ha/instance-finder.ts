@@ -23,6 +23,7 @@ export class InstanceFinder {
   /** The latest response from each URL. */
   readonly #found = new Map<string, InstanceInfo>();
   readonly #silentSinceMs = new Map<string, number>();
+  #knowsAllLearners = true;
   #saving: Promise<void> = Promise.resolve();
 
   constructor(options: InstanceFinderOptions) {
@@ -31,6 +32,11 @@ export class InstanceFinder {
 
   get others(): readonly InstanceInfo[] {
     return [...new Map([...this.#found.values()].map(info => [info.url, info])).values()];
+  }
+
+  /** False if an instance has never told this data directory its learner's URLs. */
+  get knowsAllLearners(): boolean {
+    return this.#knowsAllLearners;
   }
 
   /** See `chooseMoves`. A member whose instance may return is its own owner, so that it stays. */
@@ -74,5 +80,6 @@ export class InstanceFinder {
     const known = (await file.read()) ?? {};
     const latest = urls.map(url => [url, this.#found.get(url)?.learnerUrls ?? known[url] ?? []]);
     await file.writeIfChanged({ ...(!knowsLearner() && known), ...Object.fromEntries(latest) });
+    this.#knowsAllLearners = latest.every(([, learnerUrls]) => learnerUrls?.length);
   }
 }

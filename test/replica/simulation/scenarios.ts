@@ -106,6 +106,17 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'takeover-on-new-disk': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2);
+    active.crash();
+    passive.restartOn(new Disk());
+    await world.sleep(10_000);
+    assert.match(JSON.stringify(passive.status), /SEAT_SLOT_TAKEN/);
+    assert.equal(passive.status?.verdict?.state, 'bad');
+    active.start();
+    await operator.converge();
+  },
+
   'overwrite-without-source': async (world: World): Promise<void> => {
     const { operator, passive } = await setUpWith(world, { instances: 2, adopts: true });
     const faults = new Faults(world, operator, []);
