@@ -1,4 +1,6 @@
 import type { RunContext } from '../../config/context.ts';
+import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
+import { isOwn } from '../cluster/own-members.ts';
 import type { Message } from '../../etcd/wire/types.ts';
 import { StandbyLink, type StandbyLinkEvents, type StandbyLinkOptions } from './standby-link.ts';
 
@@ -24,8 +26,10 @@ export class StandbyConnection {
     { config, logger, errors }: RunContext,
     { intercept, ...options }: StandbyConnectionOptions,
   ) {
+    const ownUrls = [...standbyAdvertiseUrls(config), ...switchoverAdvertiseUrls(config)];
     this.link = new StandbyLink({
       ...options,
+      isOwn: member => !config.ha || isOwn(member, ownUrls),
       allowed: { commonNames: config.peerCertAllowedCn, hostnames: config.peerCertAllowedHostname },
       logger,
       forwardLeaseRequest: async (path, body) =>

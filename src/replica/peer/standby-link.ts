@@ -40,6 +40,11 @@ export interface StandbyLinkOptions
   readonly events: StandbyLinkEvents;
   readonly cluster: StandbyCluster;
   readonly listenUrls: readonly string[];
+  /**
+   * False for another instance's virtual member. A member that replays its log may dial that one's
+   * former URL, and would keep the stream if it was accepted.
+   */
+  readonly isOwn: (member: Member) => boolean;
   /** True if the leading virtual member's address belongs to another instance. */
   readonly isLeaderElsewhere?: boolean;
   readonly http: PeerHttp;
@@ -80,7 +85,7 @@ export class StandbyLink {
     const [leader] = virtual;
     const routes = new VirtualMemberRoutes({
       clusterId,
-      isVirtual: id => this.#cluster.virtual.some(member => member.id === id),
+      isVirtual: id => this.#cluster.virtual.some(each => each.id === id && options.isOwn(each)),
       isMember: id => this.links.has(id),
       version: () => {
         const { serverVersion: server, body } = this.versions;

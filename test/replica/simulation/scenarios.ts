@@ -117,6 +117,19 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'stream-at-old-url': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUpWith(world, { instances: 2, adopts: true });
+    const member = world.dice.pick(world.clusters[1].members);
+    // Later, no instance closes its idle streams by itself.
+    await world.sleep(10_000);
+    member.dialsBeforeReplay = true;
+    member.crash();
+    member.start();
+    await world.sleep(3_000);
+    for (const { status } of [active, passive]) assert.equal(status?.ha?.blocker, undefined);
+    await operator.converge();
+  },
+
   'overwrite-without-source': async (world: World): Promise<void> => {
     const { operator, passive } = await setUpWith(world, { instances: 2, adopts: true });
     const faults = new Faults(world, operator, []);

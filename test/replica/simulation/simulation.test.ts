@@ -42,6 +42,8 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
     'the standby is found after its only member was replaced between two polls',
   'takeover-after-growth': 'an instance that has missed an addition does not undo it by reseeding',
   'takeover-on-new-disk': "an instance that cannot recognize the other's learner waits for it",
+  'stream-at-old-url':
+    'a restarted member reaches a virtual member that has moved to another instance',
   'overwrite-without-source':
     "another instance's learner is replaced if `adopt` could not remove it",
   'crash-during-adoption': 'one of two instances adopts a cluster, despite a crash at each step',

@@ -8,6 +8,7 @@ import {
 } from '../../../../src/etcd/wire/types.ts';
 import { CAMPAIGN_TRANSFER } from '../../../../src/raft/vote.ts';
 import { Host } from '../machine/host.ts';
+import { runOn } from '../machine/scheduler.ts';
 import type { Cluster, World } from '../world.ts';
 import { type AppliedState, applyEntry, type Membership } from './applied-state.ts';
 import { handleClientRequest } from './client-api.ts';
@@ -32,6 +33,8 @@ const { App, AppResp, Heartbeat, HeartbeatResp, PreVote, PreVoteResp, Prop, Snap
  * modelled. Leadership transfers between real members and log compaction are not.
  */
 export class ModelMember extends Host {
+  /** etcd may open its streams to the URLs in its snapshot, which later entries have changed. */
+  dialsBeforeReplay = false;
   readonly id: bigint;
   readonly cluster: Cluster;
   transport = new MemberTransport(this);
@@ -108,6 +111,7 @@ export class ModelMember extends Host {
     this.log.commit = this.#syncedCommit;
     this.#loadSnapshot();
     this.#becomeFollower(this.term, NONE);
+    if (this.dialsBeforeReplay) runOn(this, () => this.transport.redial());
     this.#apply();
     this.transport.start();
     this.every(TICK_MS, () => this.#tick());
