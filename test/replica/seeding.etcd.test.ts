@@ -1,6 +1,6 @@
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { Etcd3 } from 'etcd3';
@@ -9,6 +9,7 @@ import { BucketName } from '../../src/storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
+import { until } from '../kit/until.ts';
 import { Folder } from '../storage/snapshot/file.ts';
 import { succeed } from './operator.ts';
 
@@ -81,4 +82,25 @@ test.each(['3.5', '3.6', '3.7'])('etcd %s works with a patched database', async 
   await succeed(pair, 'promote', '--accept-loss');
   await cancelled;
   expect(await standby.getAll().prefix('key').strings()).toEqual(keys);
+});
+
+test('a member accepts requests after a snapshot far beyond its log, at an idle source', async () => {
+  await using pair = await ReplicaPair.start({ programs: await binariesFor('3.6') });
+  const { source, syncer } = pair;
+  const client = new Etcd3({ hosts: [...source.endpoints] });
+  onTestFinished(() => client.close());
+  syncer.start();
+  await pair.untilEqual();
+  await pair.ctl(['alarm', 'list']);
+  await syncer.kill();
+  // Without this record, every member is seeded again.
+  rmSync(join(syncer.dataDir, 'standby.json'));
+  for (let batch = 0; batch < 26; batch += 1)
+    await Promise.all(Array.from({ length: 200 }, () => client.put('key').value(batch).exec()));
+
+  syncer.start();
+  await syncer.caughtUp();
+  await until(async () => (await pair.ctl(['get', 'key'])) === 'key\n25\n', 'the snapshot');
+  // This request goes through raft.
+  await until(async () => (await pair.ctl(['alarm', 'list'])) === '', 'a proposal', 20_000);
 });

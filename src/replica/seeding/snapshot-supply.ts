@@ -8,6 +8,8 @@ import type { Condition } from '../../base/util/condition.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { findSeedingProblem } from '../cluster/versions.ts';
+import { requestId } from '../../sources/raft/request-id.ts';
+import { encodeNoOp } from '../core/adoption.ts';
 import type { Leader } from '../core/leader.ts';
 import type { LeaderReady, MemberView } from '../core/types.ts';
 import type { Seeder } from './seeder.ts';
@@ -23,6 +25,8 @@ const RETRY_MS = 1_000;
 const BACKOFF = { firstMs: RETRY_MS, maxMs: 60_000 };
 /** The revision of an etcd cluster that has never been written to. */
 const EMPTY_REVISION = 1;
+/** etcd rejects requests as "too many" while its applied index is further behind than this. */
+const MAX_APPLY_GAP = 5_000;
 /**
  * A promotion fails once this many attempts to send the watch-reset snapshot have failed for half
  * of the members.
@@ -89,6 +93,8 @@ export class SnapshotSupply {
   #storedAttempts: number | undefined;
   /** The index of the snapshot last sent to each member, kept until that member is following. */
   readonly #sent = new Map<bigint, number>();
+  /** The members whose snapshot was more than MAX_APPLY_GAP ahead, until they are following. */
+  readonly #farBehind = new Set<bigint>();
   /** Consecutive snapshots that a member received but did not install. */
   #rejections = 0;
   /** Each member's consecutive errors from sending it the watch-reset snapshot. */
@@ -155,6 +161,7 @@ export class SnapshotSupply {
       this.#sent.delete(id);
       this.#rejections = 0;
     }
+    this.#advanceAppliedIndexes();
     if (!this.#isSeeded) this.#checkSeeded();
     if (this.#leader.hasEndedReplication && this.#lacksMajority)
       this.#storedAttempts ??= STORED_ATTEMPTS;
@@ -164,6 +171,16 @@ export class SnapshotSupply {
     for (const member of this.#options.members()) {
       const position = this.#leader.beginInstall(member.id, this.#leader.endedAt ?? 0);
       if (position !== undefined) void this.#sendReset(member, position);
+    }
+  }
+
+  /** A snapshot leaves etcd's applied index as it was, and an idle source has no next entry. */
+  #advanceAppliedIndexes(): void {
+    const leader = this.#leader;
+    for (const id of this.#farBehind) {
+      if (!leader.isFollowing(id) || !leader.acceptsEntries || leader.hasEndedReplication) continue;
+      this.#farBehind.delete(id);
+      this.#host.handleReady(leader.add([encodeNoOp(requestId(0n))]));
     }
   }
 
@@ -377,6 +394,7 @@ export class SnapshotSupply {
     const position = isCoveredByLog ? this.#leader.beginInstall(id, index) : undefined;
     if (position === undefined) return 'unusable';
     logger.info({ member: id.toString(16), ...position }, 'sending snapshot to standby member');
+    if (position.index - committed > MAX_APPLY_GAP) this.#farBehind.add(id);
     try {
       await seeder.send(member, position, this.#leader.term);
       this.#sent.set(id, position.index);
