@@ -47,6 +47,17 @@ export function systemCode(error: unknown): string | undefined {
   return typeof error.code === 'string' ? error.code : undefined;
 }
 
-export function isAbort(error: unknown): boolean {
+export function isAbort(error: unknown): error is Error & { name: 'AbortError' } {
   return error instanceof Error && error.name === 'AbortError';
+}
+
+/**
+ * Like `toSyncerError`, for the error that ended an operation such as a promotion. An abort is not
+ * a bug there. Node.js wraps the signal's reason in an AbortError, so the reason is unwrapped.
+ */
+export function toOperationError(error: unknown): SyncerError {
+  if (!isAbort(error)) return toSyncerError(error);
+  if (error.cause instanceof SyncerError) return error.cause;
+  const text = 'etcd-syncer stopped or restarted replication meanwhile: see `etcd-syncer status`';
+  return new SyncerError('INTERRUPTED', text, {}, { cause: error });
 }

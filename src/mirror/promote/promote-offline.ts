@@ -1,5 +1,5 @@
 import type { ErrorLog } from '../../base/errors/error-log.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -56,7 +56,7 @@ export async function promoteOffline(
     if (!dryRun) await promotion.settle(replication.storage.state, client, until);
     return isPromoteCommand || !dryRun;
   } catch (thrown) {
-    const error = toSyncerError(thrown);
+    const error = toOperationError(thrown);
     promotion.failed(error);
     if (isPromoteCommand || promotion.isRecorded || signal.aborted) throw thrown;
     options.errors.report(error);

@@ -1,5 +1,10 @@
 import { ERROR_CODES, type ErrorCode, isAboutSource } from '../../base/errors/error-codes.ts';
-import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import {
+  errorText,
+  SyncerError,
+  toOperationError,
+  toSyncerError,
+} from '../../base/errors/errors.ts';
 import { untilAborted } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
@@ -402,7 +407,7 @@ export class Promoter {
         this.#enqueue(promotion.request, promotion.status);
         return;
       }
-      const error = toSyncerError(thrown);
+      const error = toOperationError(thrown);
       promotion.failed(error);
       if (pipeline.endSignal.aborted) return;
       this.#context.errors.report(error);

@@ -1,5 +1,5 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import type { RunContext } from '../../config/context.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { type Operation, type OperationOutcome, StepRunner } from '../core/step-runner.ts';
@@ -118,7 +118,7 @@ export class Attempt<Name extends string, Steps extends ReportedOperation<Name>>
   #rollbackError(): SyncerError {
     const { name, failureCode } = this.steps;
     const { failure } = this.runner;
-    const cause = failure === undefined ? 'it was interrupted' : toSyncerError(failure).message;
+    const cause = failure === undefined ? 'it was interrupted' : toOperationError(failure).message;
     return new SyncerError(failureCode, `the ${name} was rolled back: ${cause}`);
   }
 }

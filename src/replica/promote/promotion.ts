@@ -1,4 +1,4 @@
-import { errorText, isAbort, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
@@ -306,8 +306,7 @@ export class ReplicaPromotion implements Promotion {
       this.#step = 'done';
     } catch (error) {
       standby.releaseWrites();
-      const text = 'this instance is stopping or no longer active: see `etcd-syncer status`';
-      this.#error = isAbort(error) ? new SyncerError('INTERRUPTED', text) : toSyncerError(error);
+      this.#error = toOperationError(error);
       if (!standby.hasEndedReplication) this.#step = 'refused';
       logger.warn({ code: this.#error.code, reason: this.#error.message }, 'promotion failed');
     }

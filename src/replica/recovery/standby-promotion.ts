@@ -1,4 +1,4 @@
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
@@ -119,7 +119,7 @@ export class ReplicaStandbyPromotion {
       for (const text of (await this.#compaction) ?? []) this.#warnings.add(text);
       this.#step = 'done';
     } catch (thrown) {
-      const { code, message } = toSyncerError(thrown);
+      const { code, message } = toOperationError(thrown);
       const hindrances = [{ code, text: message }];
       this.#outcome = { ready: false, hindrances, error: { code, message } };
       if (this.#mark === undefined) {

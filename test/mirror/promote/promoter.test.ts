@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
@@ -162,6 +163,27 @@ test('a failed dry run does not stop a pipeline that another promotion has froze
   await promotions.idle();
   expect(promotions.queue.current?.status).toMatchObject({ error: { code: 'DATA_DIR' } });
   expect(ended).toEqual([]);
+});
+
+test.each([
+  ['INTERRUPTED', undefined],
+  ['DEST_FENCED', new SyncerError('DEST_FENCED', 'another instance is active')],
+])('reports %s, not a bug, if replication ends while a promotion waits', async (code, reason) => {
+  const ended = new AbortController();
+  const replication = {
+    isWriting: true,
+    storage,
+    source: { identity: { clusterId: 1n }, contact: {} },
+    endSignal: ended.signal,
+    readIndex: () => {
+      ended.abort(reason);
+      return sleep(60_000, undefined, { signal: ended.signal });
+    },
+  };
+  const promotions = promotionsOf({}, replication as unknown as Partial<Pipeline>);
+  promotions.queue.begin({ ...request, dryRun: false });
+  await promotions.idle();
+  expect(promotions.queue.current?.status).toMatchObject({ step: 'refused', error: { code } });
 });
 
 test('a lost log does not start an offline promotion, which waits for the next learner', () => {

@@ -1,4 +1,9 @@
-import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import {
+  errorText,
+  SyncerError,
+  toOperationError,
+  toSyncerError,
+} from '../../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
@@ -148,7 +153,7 @@ export class StandbyOnlyPromotion {
       }
       this.#enter('done');
     } catch (thrown) {
-      const error = toSyncerError(thrown);
+      const error = toOperationError(thrown);
       const text = `the promotion record may or may not have been written (${error.message})`;
       this.#error = this.#isRecording ? new SyncerError('INTERRUPTED', text) : error;
       if (!this.#isRecorded) this.#enter('refused');
