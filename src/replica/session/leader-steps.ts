@@ -114,7 +114,7 @@ export class LeaderSteps {
     }
     if (this.#leader.revisionsToSkip === 0) return;
     const text =
-      'the standby elected its own leader before any revisions were skipped: restart all clients that cache revisions';
+      'the standby got another leader before this instance had skipped any revisions: unless another promotion skipped them, restart all clients that cache revisions';
     this.#options.logger.warn(text);
   }
 
