@@ -127,7 +127,10 @@ export class Invariants {
     // An adopted cluster has no entries of etcd-syncer until it is seeded. `elected` guards it.
     if (this.independent !== undefined || this.#adopted === other) return;
     const { realTerms } = this.#historyOf(other);
-    const led = other.members.filter(({ log }) => !realTerms.has(log.last.term));
+    // A leader in a copy term leaves its cluster fenced, because it may commit nothing (see above).
+    const led = other.members.filter(
+      ({ log: { last } }) => isCopyTerm(last.term) || !realTerms.has(last.term),
+    );
     if (led.length <= other.members.length / 2 && this.#failover === undefined)
       throw new Error(`two writable clusters: ${name} commits, and the other is not fenced`);
   }
