@@ -1,5 +1,5 @@
 import { isRetried } from '../../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
@@ -69,10 +69,10 @@ export async function findLearner(options: FindLearnerOptions): Promise<LearnerM
   const peers = await peersOf(options);
   const stragglerMs = options.isReplacement ? STRAGGLER_MS : undefined;
   const readViews = (): Promise<ClusterView[]> => discover(http, peers, stragglerMs);
-  const found = membershipIn(options, await readViews());
+  const found = membershipIn(options, await dropStaleViews(options, await readViews()));
   if (found !== undefined) return found;
   await untilMembersAreCurrent(options);
-  const views = await readViews();
+  const views = await dropStaleViews(options, await readViews());
   const listed = membershipIn(options, views);
   if (listed !== undefined) return listed;
   const isListed = await verifySameCluster(options, views);
@@ -89,9 +89,37 @@ export async function findLearner(options: FindLearnerOptions): Promise<LearnerM
   await options.beforeAdding?.(clusterOf(views));
   const id = await joinSource({ ...options, source });
   options.logger.info({ member_id: formatId(id) }, 'added a learner to the source');
-  const added = membershipIn(options, await readViews());
+  const added = membershipIn({ ...options, memberId: id }, await readViews());
   if (added === undefined) throw notListed();
   return added;
+}
+
+/**
+ * A member that lags or is cut off may still list a removed learner. If the views disagree about
+ * the learner, keeps those that agree with a linearizable read. Keeps all if that read fails, because
+ * the source may need the vote of a promoted learner to elect a leader.
+ */
+async function dropStaleViews(
+  options: FindLearnerOptions,
+  views: readonly ClusterView[],
+): Promise<readonly ClusterView[]> {
+  const { source, advertiseUrls, memberId, logger } = options;
+  const learnerIn = ({ members }: ClusterView): bigint | undefined =>
+    ownMember(members, advertiseUrls)?.id;
+  const doAgree = new Set(views.map(learnerIn)).size === 1;
+  if (doAgree || source === undefined || memberId !== undefined) return views;
+  const current = await tryEachEndpoint(source.endpoints, async () => {
+    await untilMembersAreCurrent(options);
+    return await listMembers(source);
+  }).catch((error: unknown) => {
+    logger.info({ reason: errorText(error) }, "could not read the source's current members");
+    return undefined;
+  });
+  // A grpc-proxy lists itself, with cluster ID 0.
+  if (current?.clusterId !== clusterOf(views)) return views;
+  const agreeing = views.filter(view => learnerIn(view) === learnerIn(current));
+  if (agreeing.length === 0) throw notListed();
+  return agreeing;
 }
 
 /**
