@@ -79,7 +79,9 @@ export class Adopter {
 
   /** True once the neutral members would hear this member campaign. */
   isListeningTo({ id }: Member): boolean {
-    const links = this.#plan.virtual.flatMap(virtual => this.#links.get(`${virtual} ${id}`) ?? []);
+    const links = this.#plan.virtual.flatMap(
+      virtual => this.#links.get(linkKey(virtual, id)) ?? [],
+    );
     return links.length > 0 && links.every(({ isOpen }) => isOpen);
   }
 
@@ -201,11 +203,9 @@ export class Adopter {
     signal.throwIfAborted();
     const neutral = neutralMembers(this.#plan, view);
     for (const virtual of this.#options.cluster.virtual) {
-      const key = `${virtual.id} ${member.id}`;
-      const link = this.#links.get(key);
-      if (neutral.includes(virtual.id))
-        this.#links.set(key, link ?? this.#connect(virtual, member));
-      else if (this.#links.delete(key)) link?.stop();
+      const key = linkKey(virtual.id, member.id);
+      if (!neutral.includes(virtual.id)) this.#disconnect(key);
+      else if (!this.#links.has(key)) this.#links.set(key, this.#connect(virtual, member));
     }
     return view;
   }
@@ -251,7 +251,14 @@ export class Adopter {
       ports: this.#ports,
       logger,
       respond: received => (this.isSilent ? undefined : neutralResponse(received, termLimit)),
+      // A member that crashes may forget the removal before a poll has seen it, and need a new link.
+      onRemoved: () => this.#disconnect(linkKey(id, member.id)),
     });
+  }
+
+  #disconnect(key: string): void {
+    this.#links.get(key)?.stop();
+    this.#links.delete(key);
   }
 }
 
@@ -265,6 +272,10 @@ export async function makePromotionDurable(
 ): Promise<void> {
   const adopter = new Adopter({ ...options, termLimit: Number.POSITIVE_INFINITY });
   await adopter.release(signal).finally(() => adopter.stop());
+}
+
+function linkKey(virtualId: bigint, realId: bigint): string {
+  return `${virtualId} ${realId}`;
 }
 
 function entryOf(type: Entry['type'], data: Uint8Array): Entry {

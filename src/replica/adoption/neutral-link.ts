@@ -13,6 +13,8 @@ interface NeutralLinkOptions {
   readonly ports: PeerPorts;
   readonly logger: Logger;
   readonly respond: (received: Message) => Message | undefined;
+  /** The real member has removed the neutral one, and the link has stopped dialing. */
+  readonly onRemoved: () => void;
 }
 
 /**
@@ -42,7 +44,6 @@ export class NeutralLink {
       isCongested: () => false,
       onVersion: ignore,
       onPartialAppend: ignore,
-      onRemoved: ignore,
       onTimeout: ignore,
       onOpened: ignore,
       onLost: ignore,
