@@ -67,10 +67,7 @@ export class Leader {
   /** The leadership that has used up its terms, during the election that follows it. */
   #renewed: number | undefined;
   readonly #promotion: PromotionState;
-  /**
-   * True once the other virtual members are being removed. From then on a real member can be
-   * elected.
-   */
+  /** True once `addLast` has been called. */
   #isLeaving = false;
   readonly #reads = new PendingReads();
   /** Set while a record is being written. Applies the record once it is on disk. */
@@ -406,12 +403,12 @@ export class Leader {
   }
 
   /**
-   * Injects the configuration changes that remove the other virtual members, after which a real
-   * member can be elected. Call `endReplication` first.
+   * Injects a promotion's last entry, once the other virtual members are removed. When a majority
+   * has it, this leader gives way to any member that campaigns.
    */
-  removeVirtualMembers(removals: readonly Uint8Array[]): LeaderReady {
+  addLast(data: Uint8Array): LeaderReady {
     this.#isLeaving = true;
-    return this.add(removals, EntryType.ConfChange);
+    return this.add([data]);
   }
 
   /** Starts a new standby log after a snapshot of the source at index `source`. */
@@ -536,7 +533,7 @@ export class Leader {
       this.#stepDown(term);
     if (type === MessageType.PreVoteResp) return false;
     if (this.#isLeading && term > this.term) {
-      // Members that lack the removals could not be elected, so this leader must try again.
+      // Members that lack or forgot the removals may not be elected, so this leader must try again.
       if (this.#isLeaving && this.isMajorityCaughtUp) this.#relinquish();
       else this.#stepDown(term);
       return false;

@@ -155,10 +155,19 @@ export class LeaderSteps {
       () => {
         this.#host.handleReady(this.#leader.add(lastRequests()));
         const removals = departing().map(id => encodeRemoval(id, requestId()));
-        this.#host.handleReady(this.#leader.removeVirtualMembers([...additions(), ...removals]));
+        this.#host.handleReady(
+          this.#leader.add([...additions(), ...removals], EntryType.ConfChange),
+        );
       },
       signal,
       stragglerMs,
+    );
+    // etcd syncs its commit index only together with an entry. Without one more, members that crash
+    // forget the removals, and can then elect a leader only if all of them are up.
+    await this.#oncePerLeadership(
+      () => this.#host.handleReady(this.#leader.addLast(encodeNoOp(requestId()))),
+      signal,
+      0,
     );
     const { voters, lastIndex } = this.#leader;
     this.#host.startLeadershipTransfer(voters.find(({ match }) => match === lastIndex)?.id);

@@ -70,7 +70,7 @@ export class Operator {
     const world = this.#world;
     const isHealthy = (): boolean => this.#findProblem() === undefined;
     for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs; ) {
-      this.#stopInstanceWithoutSnapshot();
+      this.stopInstanceWithoutSnapshot();
       await this.#finishHalfPromotion();
       await this.#failBackIfPromoted();
       if (!((await world.until(isHealthy, RETRY_MS)) && (await this.#probe()) && isHealthy()))
@@ -83,7 +83,7 @@ export class Operator {
   }
 
   /** See "Limits" in docs/high-availability.md. */
-  #stopInstanceWithoutSnapshot(): void {
+  stopInstanceWithoutSnapshot(): void {
     const { instances, console } = this.#world;
     for (const instance of instances) {
       if (!/ENOENT.*standby-snapshot/.test(instance.status?.promotion?.error?.message ?? ''))

@@ -11,7 +11,7 @@ import { crashPointsOf, OPERATIONS } from './plan.ts';
 import { standbyOnlyMarkIn } from '../../../src/replica/cluster/promotion-mark.ts';
 import { insist, launch, RELEASE, STANDBY_ONLY } from './recovery.ts';
 import { Resizer } from './resize.ts';
-import { BEGIN } from './schedule.ts';
+import { BEGIN, randomSchedule } from './schedule.ts';
 import type { World } from './world.ts';
 
 /** Scripts for orders of events that random schedules rarely produce, or cannot judge. */
@@ -42,6 +42,41 @@ export const SCENARIOS = {
         await operator.converge();
       }
     }
+  },
+
+  'forgotten-changes': async (world: World): Promise<void> => {
+    const { dice, console, listeners } = world;
+    const faults = new Faults(world, new Operator(world), []);
+    let remaining = 3;
+    listeners.add((event, host) => {
+      if (event !== 'unsynced membership change' || remaining === 0) return;
+      const members = world.members.find(member => member === host)?.cluster.members ?? [];
+      // Larger clusters have more changes, and more members that apply each.
+      if (!dice.chance(0.4 / members.length ** 2)) return;
+      remaining -= 1;
+      const victims = dice.chance(0.3) ? members : [host];
+      console.after(dice.roll(dice.pick([5, 30, 120])), () => {
+        for (const victim of victims) faults.crashMember(victim, dice.roll(dice.pick([50, 2_000])));
+      });
+    });
+    await randomSchedule(world);
+  },
+
+  'forgotten-removals': async (world: World): Promise<void> => {
+    const { operator } = await setUp(world, 1, 1, 3);
+    const faults = new Faults(world, operator, []);
+    const [, standby] = world.clusters;
+    const [absent, watched] = standby.members;
+    absent.crash();
+    world.once('unsynced membership change', watched, () =>
+      world.console.after(0, () => {
+        for (const member of standby.members) faults.crashMember(member, 100);
+      }),
+    );
+    assert(await operator.failOver(), 'the failover was refused');
+    await waitFor(world, 'a leader', () => world.invariants.primary === standby);
+    absent.start();
+    await operator.converge();
   },
 
   'growth-and-shrinking': async (world: World): Promise<void> => {

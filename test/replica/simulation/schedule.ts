@@ -39,8 +39,15 @@ export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>>
     await resizeBoth(stage.world);
     await promoteSomehow(stage);
   },
-  'promotion during a resize': stage =>
-    promoteWhileResizing(stage.world, () => promoteSomehow(stage)),
+  'promotion during a resize': async (stage: Stage): Promise<void> => {
+    // The change waits for the promotion, which may wait for the operator.
+    const assist = (event: string): void => {
+      if (event === 'change requested') stage.operator.stopInstanceWithoutSnapshot();
+    };
+    stage.world.listeners.add(assist);
+    await promoteWhileResizing(stage.world, () => promoteSomehow(stage));
+    stage.world.listeners.delete(assist);
+  },
   'standby-only promotion': promoteStandbyOnly,
   'standby-only promotion during a switchover': async (stage: Stage): Promise<void> => {
     await switchOverUpTo(stage, stage.world.dice.pick(STEPS));

@@ -13,6 +13,8 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'no-faults': 'without faults, every operation succeeds and a switchover needs no snapshot',
   'write-at-lone-leader': 'a write that only the leader has is neither committed nor fenced in',
   'stop-while-planning': 'a stop during the plan refuses the switchover, without an internal error',
+  'forgotten-changes': 'operations survive members that forget a membership change in a crash',
+  'forgotten-removals': 'a failover with one member down survives a crash of the other two',
   'early-rollback': 'a rollback rules out the virtual members that were not added yet',
   'stale-rollback': 'a rollback from an old data directory cannot revive a claimed source',
   'thaw-after-switchover': 'a thawed instance follows the switchover that the other has completed',

@@ -351,6 +351,7 @@ export class ModelMember extends Host {
       if (entry.type !== EntryType.ConfChange) continue;
       this.transport.updatePeers();
       this.leading?.switchToConfig();
+      if (entry.index > this.#syncedCommit) this.#world.note('unsynced membership change', this);
     }
     this.requests.changed.notify();
   }
