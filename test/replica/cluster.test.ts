@@ -50,6 +50,14 @@ describe('the members of a standby', () => {
     expect(() => classify(members, peers)).toThrow(expect.objectContaining({ code }));
   });
 
+  test('show a promotion even if a member has been added since', () => {
+    const members = [real, member(4n, 'http://b:1', { clientUrls: ['http://b:2'] })];
+    expect(() => classifyMembers({ clusterId: 7n, members }, [REAL], SOURCE, true)).toThrow(
+      expect.objectContaining({ code: 'STANDBY_REMOVED' }),
+    );
+    expect(() => classify(members)).toThrow(expect.objectContaining({ code: 'STANDBY_MEMBERS' }));
+  });
+
   test('need a virtual majority, except while the virtual members are being removed', () => {
     const cluster = classify([real, member(2n, 'http://a:1')]);
     const refused = expect.objectContaining({ code: 'STANDBY_MEMBERS' });

@@ -173,7 +173,8 @@ export function classifyMembers(
     : peers.find(url => !members.some(({ peerUrls }) => peerUrls.includes(url)));
   if (missing !== undefined)
     throw membershipError(`no member has the peer URL ${missing} from --standby-peers`);
-  if (leader === undefined && hasEndedReplication) {
+  // A promoted cluster may have grown beyond `peers`.
+  if (hasEndedReplication && voters.every(member => isReal(member) || hasPublished(member))) {
     throw new SyncerError(
       'STANDBY_REMOVED',
       'the standby has been promoted and has its own leader',

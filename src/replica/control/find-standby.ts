@@ -159,7 +159,9 @@ async function refuseIndependent({ config }: RunContext, http: PeerHttp): Promis
   const findIndependent = async (url: string): Promise<Member | undefined> => {
     const { members } = await fetchStandbyMembers(http, url);
     const own = ownMember(members, [url]);
-    if (own === undefined || members.length > config.standbyPeers.length) return undefined;
+    const mayListVirtual =
+      members.length > config.standbyPeers.length && !members.every(hasPublished);
+    if (own === undefined || mayListVirtual) return undefined;
     const query = { clusterId, memberId, laterMemberId: own.id };
     return (await knowsMember(http, url, query)) === false ? own : undefined;
   };
