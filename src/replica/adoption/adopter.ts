@@ -213,8 +213,16 @@ export class Adopter {
   /**
    * etcd syncs its commit index only together with an entry. Without one more, a member that
    * crashes forgets the last membership change.
+   *
+   * This takes two rounds. A proposal may be lost, and a member that has just restarted may append
+   * the first entry before it has committed the change again.
    */
   async #syncCommitIndex(member: Member): Promise<void> {
+    await this.#appendNoOp(member);
+    await this.#appendNoOp(member);
+  }
+
+  async #appendNoOp(member: Member): Promise<void> {
     await this.#ports.propose(member, [entryOf(EntryType.Normal, encodeNoOp(requestId(0n)))]);
     // The leader sends the entry before it answers the first read, and the member syncs it before
     // it handles the answer to the second.
