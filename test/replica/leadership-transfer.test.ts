@@ -3,6 +3,7 @@ import { decodeConfChange } from '../../src/etcd/wire/conf-change.ts';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../src/etcd/wire/types.ts';
 import { encodeRemoval, LeadershipTransfer } from '../../src/replica/core/leadership-transfer.ts';
+import { copyTermAfter } from '../../src/replica/core/terms.ts';
 
 const SELF = 9n;
 const END = { index: 50, term: 7 };
@@ -41,6 +42,14 @@ describe('the last virtual member during a promotion', () => {
     expect(proposal).toMatchObject({ type: MessageType.Prop, to: 1n, term: 0 });
     const change = decodeConfChange(proposal?.entries[0]?.data ?? new Uint8Array(0));
     expect(change).toMatchObject({ id: 77n, type: 1, nodeId: SELF });
+  });
+
+  test('does not follow a leader in a copy term, which must commit nothing', () => {
+    const last = newTransfer();
+    const term = copyTermAfter(END.term);
+    last.hold([NO_OP]);
+    for (const type of [MessageType.Vote, MessageType.App, MessageType.Heartbeat])
+      expect(last.step(from(1n, { type, term, ...upToDate }), 0)).toEqual([]);
   });
 
   test('acknowledges entries again once one of two real members has been removed', () => {

@@ -3,6 +3,7 @@ import { ConfChangeType, decodeConfChange, encodeConfChange } from '../../etcd/w
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { HeldRequests } from './held-requests.ts';
+import { isCopyTerm } from './terms.ts';
 
 const NONE = 0n;
 const RETRY_MS = 200;
@@ -117,6 +118,8 @@ export class LeadershipTransfer {
       return [this.#messageTo(from, { type: MessageType.PreVoteResp, ...response })];
     }
     if (term < this.#term || term === 0) return [];
+    // A standby-only promotion will discard this term's entries, so none may be committed.
+    if (isCopyTerm(term)) return [];
     if (term > this.#term) {
       this.#term = term;
       this.#vote = NONE;
