@@ -67,6 +67,7 @@ export const SCENARIOS = {
     const faults = new Faults(world, operator, []);
     const [, standby] = world.clusters;
     const [absent, watched] = standby.members;
+    assert(absent !== undefined && watched !== undefined);
     absent.crash();
     world.once('unsynced membership change', watched, () =>
       world.console.after(0, () => {
