@@ -224,8 +224,9 @@ export class MirrorMode implements Mode {
       });
       await this.#campaign({ clusterId, client });
     } catch (error) {
-      const isEmpty = !signal.aborted && (await config.dataDir.clusterId()) === undefined;
-      throw isEmpty ? promoter.explainEmptyDataDir(error) : error;
+      if (signal.aborted || (await config.dataDir.clusterId()) !== undefined) throw error;
+      promoter.refuseWithoutData(error);
+      await this.#runAsInstance();
     }
   }
 

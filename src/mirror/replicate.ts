@@ -78,7 +78,10 @@ export class Replication {
       if (promoter.shouldReconnect(error)) return true;
       // On a first run, the cluster ID may have been stored since the attempt started.
       const clusterId = storedId ?? (await this.#storedClusterId()) ?? this.#oldSourceId;
-      if (clusterId === undefined) throw promoter.explainEmptyDataDir(error);
+      if (clusterId === undefined) {
+        promoter.refuseWithoutData(error);
+        return true;
+      }
       const promotion = promoter.beginOffline(error, clusterId);
       if (promotion !== undefined) return !(await this.#promoteOffline(promotion, clusterId));
       if (await this.#session.recover?.(toSyncerError(error))) return true;

@@ -19,7 +19,6 @@ test('a source error in the first run hands a waiting promotion the cluster ID l
       },
       refuseEmptyDataDir: () => undefined,
       shouldReconnect: () => false,
-      explainEmptyDataDir: (error: unknown) => error,
       beginOffline: (_: unknown, clusterId: bigint) => void offered.push(clusterId),
     },
   };

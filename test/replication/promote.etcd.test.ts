@@ -157,6 +157,24 @@ describe.concurrent('promote', () => {
     await destination.etcdctl(['put', 'key', 'v', '--user=root:old']);
   });
 
+  test.for([false, true])(
+    'a service without data refuses a failover, and keeps running (--ha: %s)',
+    async ha => {
+      await using setup = await PromotePair.start(common);
+      const { source, syncer } = setup.pair;
+      await source.members[0]?.stop('SIGKILL');
+      syncer.start(ha ? ['--ha', '--join', `--source-endpoints=${source.endpoints}`] : []);
+      await syncer.untilLogged('could not identify the source');
+      const error = { code: 'DATA_DIR', message: expect.stringContaining('--standby-only') };
+      expect(await setup.promote(['--accept-loss'])).toMatchObject({
+        code: 3,
+        status: { step: 'refused', error },
+      });
+      source.members[0]?.start();
+      await syncer.caughtUp();
+    },
+  );
+
   test("a promotion on another host does not take over the running instance's learner", async ({
     onTestFinished,
   }) => {

@@ -245,12 +245,16 @@ export class Promoter {
   }
 
   /**
-   * Converts the error that ended a promotion's wait for the source into DATA_DIR, since an empty
-   * data directory has nothing to promote from. Returns other errors unchanged.
+   * Called when `error` has ended the attempt to connect, and the data directory is empty. If a
+   * promotion caused that, refuses it with DATA_DIR and returns, so that `run` connects again.
+   * Throws that refusal for a standalone `promote`, and rethrows any other error.
    */
-  explainEmptyDataDir(error: unknown): unknown {
-    if (!this.isAwaitingSource || !this.#connectAbort.signal.aborted) return error;
-    return this.#emptyDataDir(toSyncerError(error).message, error);
+  refuseWithoutData(error: unknown): void {
+    const waiting = this.#waiting;
+    if (waiting === undefined || !this.#connectAbort.signal.aborted) throw error;
+    if (this.#isPromoteCommand) throw this.#emptyDataDir(errorText(error), error);
+    const text = `the source has not been reached, and ${this.#context.config.dataDir} has no data to promote from. If the source is down, stop this etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\``;
+    this.#create(waiting.request, NO_CLUSTER).failed(new SyncerError('DATA_DIR', text));
   }
 
   /** See `promoteOffline`. */

@@ -57,10 +57,12 @@ test('names the data directory when a promotion has neither a learner nor data',
   promotions.beginAtStart(request);
   const { signal } = new AbortController();
   const reason = await promotions.withConnectTimeout(signal, async search => search.reason);
-  expect(promotions.explainEmptyDataDir(reason)).toMatchObject({
-    code: 'DATA_DIR',
-    message: expect.stringMatching(/\/srv\/empty .*--data-dir/),
-  });
+  expect(() => promotions.refuseWithoutData(reason)).toThrow(
+    expect.objectContaining({
+      code: 'DATA_DIR',
+      message: expect.stringMatching(/\/srv\/empty .*--data-dir/),
+    }),
+  );
 });
 
 test('a standalone `promote` neither asks to be stopped nor logs a dry run as a promotion', async () => {
