@@ -152,6 +152,7 @@ test('erased client URLs are restored from any list that has them, and otherwise
     source: 1n,
     isFollowing: () => true,
     isConnected: () => true,
+    probedCommit: () => 0,
     lastChangeIndex: () => 0,
     servesReads: () => true,
     hasEndedReplication: () => false,

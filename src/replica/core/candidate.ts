@@ -1,24 +1,12 @@
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
 import { EntryType, type Message } from '../../etcd/wire/types.ts';
 import { type CampaignRequest, Election, type LogEnd } from './election.ts';
 import type { Claim, InjectedEntry } from './types.ts';
 
 /** A raft leader starts with an empty entry: committing it commits all earlier entries. */
 const EMPTY_ENTRY: InjectedEntry = { type: EntryType.Normal, data: EMPTY_BYTES };
-/** How long an early campaign waits for further votes, once a majority has responded. */
-const LATE_VOTES_MS = 500;
-
-/**
- * A campaign that begins before the local log has caught up with the source, because it has no room
- * to. Raft's rules make it safe. But the members may just have later source entries, so losing it is
- * no reason to replace their logs.
- */
-interface EarlyCampaign {
-  /** The last source entry when the campaign began. */
-  readonly sourceIndex: number;
-  readonly responders: Set<bigint>;
-  deadlineMs?: number;
-}
+const CLAIM_BACKOFF = { firstMs: 100, maxMs: 2_000 };
 
 /**
  * The part of `Leader` that decides when it may campaign, and with which log. `Election` exchanges
@@ -33,7 +21,11 @@ export class Candidate {
   mustReplaceLog: boolean;
   /** True while the local log cannot grow until it is trimmed, which permits an early campaign. */
   isLogStuck = false;
-  #early: EarlyCampaign | undefined;
+  /**
+   * The last source entry at the start of an early campaign: one that begins before the local log has
+   * caught up with the source, because it has no room to. Raft's rules make it safe.
+   */
+  #earlyIndex: number | undefined;
   #surpassedIndex = 0;
   /**
    * The source's commit index at the last query; undefined if it must be queried before the next
@@ -41,6 +33,8 @@ export class Candidate {
    */
   #sourceCommit: number | undefined;
   #claim: Claim | undefined;
+  #claimCampaigns = 0;
+  #claimDueMs: number | undefined;
   #hasWithdrawn = false;
 
   /** @param size the number of real members */
@@ -105,10 +99,22 @@ export class Candidate {
     return sourceIndex >= this.#sourceCommit || mayBeginEarly;
   }
 
+  /**
+   * True while a claim waits before its next campaign. A claim overrides the members' leader lease, so
+   * two instances could otherwise depose each other forever.
+   */
+  isBackingOff(nowMs: number, random: () => number): boolean {
+    if (!this.isClaiming || this.#claimCampaigns === 0) return false;
+    this.#claimDueMs ??= nowMs + random() * backoffMs(this.#claimCampaigns, CLAIM_BACKOFF);
+    return nowMs < this.#claimDueMs;
+  }
+
   /** @param sourceIndex as for `hasSourceEntries`; undefined if replication has ended */
   begin(term: number, nowMs: number, sourceIndex: number | undefined): void {
     const isEarly = sourceIndex !== undefined && sourceIndex < (this.#sourceCommit ?? 0);
-    this.#early = isEarly ? { sourceIndex, responders: new Set() } : undefined;
+    this.#earlyIndex = isEarly ? sourceIndex : undefined;
+    if (this.isClaiming) this.#claimCampaigns += 1;
+    this.#claimDueMs = undefined;
     this.election.begin(term, nowMs);
   }
 
@@ -119,7 +125,6 @@ export class Candidate {
     log: LogEnd,
     isForced: boolean,
   ): [bigint, CampaignRequest][] {
-    this.#concedeEarlyCampaign(nowMs);
     const offered = this.mustReplaceLog ? undefined : log;
     return this.election.dueRequests(nowMs, members, offered, isForced || this.isClaiming);
   }
@@ -130,20 +135,17 @@ export class Candidate {
    */
   recordVote(vote: Message): 'won' | 'refused' | undefined {
     const defeatsClaim = vote.reject && this.isClaiming && vote.term === this.election.term;
-    if (defeatsClaim) return 'refused';
-    if (vote.term === this.election.term) this.#early?.responders.add(vote.from);
-    const outcome = this.election.recordVote(vote);
-    return outcome === 'refused' && this.#early !== undefined ? undefined : outcome;
+    return defeatsClaim ? 'refused' : this.election.recordVote(vote);
   }
 
-  /** A split vote counts as lost too, because the member that would decide it may be down. */
-  #concedeEarlyCampaign(nowMs: number): void {
-    const { election } = this;
-    const early = this.#early;
-    if (early === undefined || !election.isRunning) return;
-    if (election.isMajority(early.responders.size)) early.deadlineMs ??= nowMs + LATE_VOTES_MS;
-    if (early.deadlineMs === undefined || nowMs < early.deadlineMs) return;
-    this.#surpassedIndex = early.sourceIndex;
-    election.end();
+  /**
+   * Call this when the members have refused the log. Ends an early campaign and returns true: they
+   * may just have later source entries, which is no reason to replace their logs.
+   */
+  concedeIfEarly(): boolean {
+    if (this.#earlyIndex === undefined) return false;
+    this.#surpassedIndex = this.#earlyIndex;
+    this.election.end();
+    return true;
   }
 }

@@ -11,6 +11,11 @@ const REQUEST_INTERVAL_MS = 250;
  */
 const VOTE_TIMEOUT_MS = 10_000;
 /**
+ * How long the other votes may take, once those of a majority have decided nothing. Must be shorter
+ * than the election timeout, after which a member without pre-vote leaves the term.
+ */
+const LATE_VOTES_MS = 500;
+/**
  * An index beyond the end of any log. A candidate that will replace the members' logs claims it as
  * its last index, so that no member refuses its vote for being ahead.
  */
@@ -38,6 +43,7 @@ export class Election {
   #requestedMs = Number.NEGATIVE_INFINITY;
   /** When the timeout for a vote response was last restarted. */
   #waitingSinceMs = 0;
+  #splitSinceMs: number | undefined;
 
   /** @param size the number of real members */
   constructor(size: number) {
@@ -92,7 +98,7 @@ export class Election {
 
   begin(term: number, nowMs: number): void {
     this.#term = term;
-    this.#votes.clear();
+    this.#clearVotes();
     this.#requestedMs = Number.NEGATIVE_INFINITY;
     this.#waitingSinceMs = nowMs;
   }
@@ -146,19 +152,30 @@ export class Election {
     if (this.isMajority(votes.filter(Boolean).length)) return 'won';
     const canWin = this.isMajority(this.#size - votes.filter(isGranted => !isGranted).length);
     if (canWin || !this.isMajority(votes.length)) return undefined;
-    this.#votes.clear();
+    this.#clearVotes();
     return 'refused';
   }
 
   /**
    * Returns `outdated` if a member has a higher term than the campaign, and `ignored` if a majority
-   * is connected but follows another leader.
+   * is connected but follows another leader. `split` is like `refused`, except that members that do
+   * not respond could still elect the candidate.
    */
-  checkProgress(nowMs: number): 'outdated' | 'ignored' | undefined {
+  checkProgress(nowMs: number): 'outdated' | 'ignored' | 'split' | undefined {
     if (Math.max(...this.#memberTerms.values()) > (this.#term ?? 0)) return 'outdated';
+    if (this.isMajority(this.#votes.size)) this.#splitSinceMs ??= nowMs;
+    if (nowMs - (this.#splitSinceMs ?? nowMs) >= LATE_VOTES_MS) {
+      this.#clearVotes();
+      return 'split';
+    }
     if (this.#votes.size > 0 || !this.knowsTerms) this.#waitingSinceMs = nowMs;
     if (nowMs - this.#waitingSinceMs < VOTE_TIMEOUT_MS) return undefined;
     this.#waitingSinceMs = nowMs;
     return 'ignored';
+  }
+
+  #clearVotes(): void {
+    this.#votes.clear();
+    this.#splitSinceMs = undefined;
   }
 }

@@ -570,7 +570,10 @@ export class Leader {
       const verdict = election.checkProgress(nowMs);
       if (verdict === 'outdated') election.end();
       else if (verdict === 'ignored') this.#events.push({ kind: 'led-elsewhere' });
+      // The member that would decide may be lost. But a failover that gave up would omit steps.
+      else if (verdict === 'split' && !this.#promotion.hasStepsLeft) this.#handleRefusal();
     } else if (election.knowsTerms && this.#hasSourceEntries) {
+      if (this.#candidate.isBackingOff(nowMs, this.#options.random)) return;
       const term = election.nextTerm(this.#term, this.#options.random());
       this.#requestRecord(term, this.#logMap, () => {
         this.#term = term;
@@ -593,11 +596,7 @@ export class Leader {
   #handleVote(vote: Message): void {
     const candidate = this.#candidate;
     const outcome = candidate.recordVote(vote);
-    if (outcome === 'refused' && !this.#yieldToMembers()) {
-      if (!candidate.mustReplaceLog)
-        this.#events.push({ kind: 'unknown-history', member: undefined });
-      candidate.mustReplaceLog = true;
-    }
+    if (outcome === 'refused') this.#handleRefusal();
     if (outcome !== 'won') return;
     if (!this.isRenewing || candidate.mustReplaceLog) this.#injected.clear();
     this.#renewed = undefined;
@@ -609,6 +608,13 @@ export class Leader {
     else this.#injected.push(candidate.firstEntries);
     this.#followers.greetAll();
     this.#requestNextRecord();
+  }
+
+  #handleRefusal(): void {
+    const candidate = this.#candidate;
+    if (candidate.concedeIfEarly() || this.#yieldToMembers() || candidate.mustReplaceLog) return;
+    this.#events.push({ kind: 'unknown-history', member: undefined });
+    candidate.mustReplaceLog = true;
   }
 
   /**

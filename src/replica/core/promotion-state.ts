@@ -47,6 +47,11 @@ export class PromotionState {
     this.resetIndex = resetIndex;
   }
 
+  /** True while a failover has yet to skip revisions or to cancel watches. */
+  get hasStepsLeft(): boolean {
+    return this.owed > 0 || this.isResetDue;
+  }
+
   requestEnd(owed: number, keepWatches: boolean): void {
     this.wantsEnd = true;
     this.owed = owed;

@@ -45,6 +45,8 @@ export interface StandbyMembersOptions {
   /** Members that do not follow the leader's log may have a stale list. */
   readonly isFollowing: (member: bigint) => boolean;
   readonly isConnected: (member: bigint) => boolean;
+  /** A member's commit index when the leader first reached it; 0 before that. */
+  readonly probedCommit: (member: bigint) => number;
   /** See `Leader.lastChangeIndex`. */
   readonly lastChangeIndex: () => number;
   /** True if a following member should be able to serve a linearizable read. */
@@ -277,7 +279,7 @@ export class StandbyMembers {
     ]);
     if (2 * rejecting.length > cluster.real.length) return this.#followRecreated(rejecting);
     const changed =
-      following.length > 0 ? this.#changedAtAll(current, following) : this.#changedAtHalf(views);
+      following.length > 0 ? this.#changedAtAll(current, following) : this.#missedChange(views);
     if (changed === undefined) return;
     if (this.#options.servesReads()) await this.confirm();
     else if (hasLasted('changed', changed.at)) this.#follow(changed);
@@ -292,18 +294,28 @@ export class StandbyMembers {
     return changed.length === following.length ? changed[0] : undefined;
   }
 
-  /** A session that began with a lagging member's list may be unable to win its election. */
-  #changedAtHalf(views: readonly MemberView[]): MemberView | undefined {
+  /**
+   * Returns a newer list than the session's, while no member follows. The commit indexes tell which
+   * is newest. Without them, half of the members suffice, because a session that began with a lagging
+   * member's list may be unable to win its election.
+   */
+  #missedChange(views: readonly MemberView[]): MemberView | undefined {
+    const size = this.#cluster.real.length;
+    const commitAt = ({ at }: MemberView): number => this.#options.probedCommit(at.id);
     const seeded = views.filter(
       view => !this.#rejectsLeader(view) && view.members.some(hasPublished),
     );
-    const changed = this.#commonChange(seeded);
-    return 2 * changed.length >= this.#cluster.real.length ? changed[0] : undefined;
+    const commits = seeded.map(commitAt).filter(index => index > 0);
+    const isProbed = 2 * commits.length > size;
+    const newest = seeded.filter(view => !isProbed || commitAt(view) === Math.max(...commits));
+    const changed = this.#commonChange(newest);
+    const isUnanimous = isProbed && changed.length === newest.length;
+    return isUnanimous || 2 * changed.length >= size ? changed[0] : undefined;
   }
 
   #mayHaveMissedChange(views: readonly MemberView[]): boolean {
     if (this.#following.length > 0 || this.#options.hasEndedReplication()) return false;
-    return this.#changedAtHalf(views) !== undefined;
+    return this.#missedChange(views) !== undefined;
   }
 
   /** Returns the views that have the most common list other than the session's. */

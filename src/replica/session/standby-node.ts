@@ -378,7 +378,9 @@ export class StandbyNode {
         );
     } else if (event.kind === 'unknown-history') {
       const holder =
-        event.member === undefined ? 'a majority of its members' : event.member.toString(16);
+        event.member === undefined
+          ? 'the members that refused their vote'
+          : event.member.toString(16);
       const text = `the standby has entries that are unknown to this data directory (on ${holder}), so all members will be reseeded`;
       report(new SyncerError('STANDBY_BEGINS_ANEW', text));
     } else if (event.kind === 'read-index') {

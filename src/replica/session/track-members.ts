@@ -42,6 +42,8 @@ export function trackMembers(
     ...options,
     isFollowing: member => session.node.leader.isFollowing(member),
     isConnected: member => session.standby.links.get(member)?.isConnected === true,
+    probedCommit: member =>
+      session.node.leader.members.find(({ id }) => id === member)?.committed ?? 0,
     lastChangeIndex: () => session.node.leader.lastChangeIndex,
     servesReads: () => hasSource() && session.node.servesReads,
     hasEndedReplication,

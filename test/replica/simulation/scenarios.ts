@@ -142,6 +142,37 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'removal-known-to-one': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, world.dice.pick([1, 2] as const), 1, 3);
+    const [, standby] = world.clusters;
+    const lagging = world.dice.pick(standby.members.slice(0, 2));
+    const disks = world.instances.map(({ disk }) => disk.copy());
+    world.once('before standby.json', active, () => lagging.crash());
+    await new Resizer(world, standby).shrink(standby.members[2]);
+    await world.sleep(100);
+    for (const instance of world.instances) instance.crash();
+    lagging.start();
+    for (const [i, disk] of disks.entries()) world.instances[i]?.restartOn(disk);
+    await operator.converge();
+  },
+
+  'first-leader-lost': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1, 1, 3);
+    const { members } = world.clusters[1];
+    assert(await operator.failOver(), 'the failover was refused');
+    await world.until(() => members.some(({ leading }) => leading), 30_000, 1);
+    const leader = members.find(({ leading }) => leading);
+    const lagging = members.find(member => member !== leader);
+    assert(leader !== undefined && lagging !== undefined);
+    for (const host of [active, lagging]) host.crash();
+    await world.sleep(100);
+    leader.crash();
+    for (const host of [active, lagging]) host.start();
+    await waitFor(world, 'the promotion', () => active.status?.phase === 'promoted');
+    leader.start();
+    await operator.converge();
+  },
+
   'takeover-on-new-disk': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
     active.crash();

@@ -43,6 +43,8 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'only-member-replaced':
     'the standby is found after its only member was replaced between two polls',
   'takeover-after-growth': 'an instance that has missed an addition does not undo it by reseeding',
+  'removal-known-to-one': 'a reseed keeps a removal that only one remaining member has received',
+  'first-leader-lost': 'a promotion is resumed if its first leader has reached one member and died',
   'takeover-on-new-disk': "an instance that cannot recognize the other's learner waits for it",
   'stream-at-old-url':
     'a restarted member reaches a virtual member that has moved to another instance',
