@@ -10,7 +10,7 @@ import type { Cluster, World } from './world.ts';
 const REQUEST_TIMEOUT_MS = 20_000;
 const RETRY_MS = 500;
 /** Longer than the longest backoff in etcd-syncer. */
-const RECOVERY_MS = 75_000;
+export const RECOVERY_MS = 75_000;
 
 /** Does what an operator would, through the instances' HTTP ports. */
 export class Operator {

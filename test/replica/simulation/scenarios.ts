@@ -5,6 +5,7 @@ import { overwriteStandby, STEPS, untilAdopted, writeAtSource, writeDuring } fro
 import { adoptDestination } from '../../../src/replica/setup/adopt.ts';
 import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
+import { loseMemberForGood } from './lost-member.ts';
 import { Disk } from './machine/disk.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
@@ -61,6 +62,8 @@ export const SCENARIOS = {
     });
     await randomSchedule(world);
   },
+
+  'lost-member': loseMemberForGood,
 
   'forgotten-removals': async (world: World): Promise<void> => {
     const { operator } = await setUp(world, 1, 1, 3);

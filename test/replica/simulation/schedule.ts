@@ -111,7 +111,7 @@ async function switchOverWithCopy(stage: Stage, copy: Copy): Promise<void> {
 }
 
 /** Bursts leave entries in flight when a fence arrives. */
-function startClients(world: World): void {
+export function startClients(world: World): void {
   const { dice, console, members } = world;
 
   const write = (): void => void world.write(dice.pick(members));
