@@ -33,3 +33,16 @@ test('only a response to the current greeting starts a probe', () => {
   });
   expect(states).toEqual(['greeting', 'probing']);
 });
+
+test.each([
+  { who: 'a learner', id: 4n, connected: [1n, 2n, 3n], begins: false },
+  { who: 'a voter without a quorum', id: 1n, connected: [4n], begins: false },
+  { who: 'a voter with a quorum', id: 1n, connected: [2n], begins: true },
+])('an uncommitted snapshot is sent to $who: $begins', ({ id, connected, begins }) => {
+  const log = () => ({ logMap: undefined, lastIndex: 10, term: 3, leadershipStart: 10 });
+  const options = { id: 9n, members: [], log, send: vi.fn(), onUnknownHistory: vi.fn() };
+  const followers = new Followers(options);
+  followers.setMembers([1n, 2n, 3n], [4n]);
+  for (const each of [id, ...connected]) required(followers.get(each), 'a member').state = 'behind';
+  expect(followers.beginInstall(id, 10)).toBe(begins);
+});

@@ -172,10 +172,20 @@ export class Followers {
     else if (member.state === 'probing') this.#handleProbeResponse(member, response);
   }
 
-  /** Returns false if the member needs no snapshot, or has committed the one at `index`. */
+  /**
+   * True if the member must not get a snapshot at `index` yet. It would take that index for committed,
+   * and could never follow a later leader that has another entry there. Voters do not wait while they
+   * have a quorum, because the commit may depend on their snapshots.
+   */
+  mustAwaitCommit(id: bigint, index: number): boolean {
+    return index > this.#commit && !(this.get(id)?.isVoter === true && this.hasQuorum);
+  }
+
+  /** Returns false if the member needs no snapshot, or cannot take the one at `index`. */
   beginInstall(id: bigint, index: number): boolean {
     const member = this.get(id);
     if (member?.state !== 'behind' || index <= member.committed) return false;
+    if (this.mustAwaitCommit(id, index)) return false;
     member.state = 'installing';
     return true;
   }

@@ -436,6 +436,11 @@ export class Leader {
     return source <= this.#lastMapped;
   }
 
+  /** See `Followers.mustAwaitCommit`. */
+  mustAwaitCommit(id: bigint, source: number): boolean {
+    return this.#followers.mustAwaitCommit(id, this.positionOf(source)?.index ?? 0);
+  }
+
   /**
    * Call this before sending a member a snapshot of the source at index `source`. Returns the
    * snapshot's position in the standby's log, or undefined if it cannot be used: for example, the

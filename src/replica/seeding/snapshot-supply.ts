@@ -387,6 +387,8 @@ export class SnapshotSupply {
     this.#checkInstalled(id, committed);
     const problem = await this.#findVersionProblem([member]);
     if (problem !== undefined) throw new SyncerError('STANDBY_PATCH_FIRST', problem);
+    const mayInstall = (): boolean => !this.#leader.mustAwaitCommit(id, index ?? 0);
+    await this.#host.stepped.until(mayInstall, { timeoutMs: RETRY_MS });
     // Since the caller checked, a newer snapshot may have arrived, or the watch reset may have
     // restarted the log.
     if (index === undefined || index !== seeder.newest || !this.#needsSnapshot) return 'unusable';

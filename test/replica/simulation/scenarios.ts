@@ -292,6 +292,29 @@ export const SCENARIOS = {
     assert(world.invariants.primary === standby, 'the instance has undone the promotion');
   },
 
+  'standby-only-while-seeding': async (world: World): Promise<void> => {
+    const { operator, active } = await setUpWith(world, { mayGrow: true });
+    const [source, standby] = world.clusters;
+    const voter = world.dice.pick(standby.members);
+    const growing = new Resizer(world, standby).grow(true);
+    await world.until(() => standby.members.length === 2, 30_000, 1);
+    const [, learner] = standby.members;
+    assert(learner !== undefined);
+    learner.crash();
+    await world.sleep(3_000);
+    voter.crash();
+    world.write(world.dice.pick(source.members));
+    learner.start();
+    await world.sleep(3_000);
+    active.crash();
+    voter.start();
+    world.invariants.promotionRequested(world.console, source);
+    await insist(world, STANDBY_ONLY, standby);
+    await growing;
+    active.start();
+    await operator.converge();
+  },
+
   'standby-only-twice': async (world: World): Promise<void> => {
     const { active } = await setUp(world, 1);
     const [source, standby] = world.clusters;

@@ -58,6 +58,7 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'own-learner-at-standby': "the standby refuses to add etcd-syncer's own learner",
   'write-during-adoption': 'a write rolls an adoption back, even if the data directory is lost',
   'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
+  'standby-only-while-seeding': 'a learner gets no snapshot that a promotion could contradict',
   'standby-only-twice': 'of two standby-only promotions at once, one gives way',
   'standby-only-unknown-to-one':
     'instances wait for a standby-only promotion that one member has missed',
