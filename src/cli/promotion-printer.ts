@@ -27,7 +27,7 @@ export class PromotionPrinter implements Disposable {
   #loggedMs = 0;
   #wasOpenToClients: boolean | undefined;
   #hasInterimReport = false;
-  #hasExplainedWait = false;
+  #explainedStep: PromotionStatus['step'] | undefined;
 
   constructor(screen: Screen, logger: Logger) {
     this.#screen = screen;
@@ -69,11 +69,18 @@ export class PromotionPrinter implements Disposable {
     if (this.#screen.isTTY === true) drawLine(this.#screen, '');
   }
 
-  /** A promotion that cannot start yet has no cluster ID, and gives the reason as a warning. */
-  #explainWait({ cluster_id, step, warnings }: PromotionStatus): void {
-    if (cluster_id !== '0' || step !== 'asking the source' || this.#hasExplainedWait) return;
-    for (const { text } of warnings) this.#printLine(printable(text));
-    this.#hasExplainedWait = warnings.length > 0;
+  /**
+   * A promotion that cannot start yet has no cluster ID, and gives the reason as a warning. One that
+   * stalls later has a blocker, but no error.
+   */
+  #explainWait({ cluster_id, step, warnings, hindrances, error }: PromotionStatus): void {
+    const reasons = [
+      ...(cluster_id === '0' && step === 'asking the source' ? warnings : []),
+      ...(step === 'ending replication' && error === undefined ? hindrances : []),
+    ];
+    if (reasons.length === 0 || this.#explainedStep === step) return;
+    for (const { text } of reasons) this.#printLine(printable(text));
+    this.#explainedStep = step;
   }
 
   /** Prints the step that has just ended, with its outcome and duration. */

@@ -50,3 +50,14 @@ test('steps are logged when the output is not a terminal', () => {
   expect(text).toBe('Promotion complete. Switch clients to the destination now.\n');
   expect(lines).toEqual(STEPS.map(({ step }) => step));
 });
+
+test('a blocker after the end of replication is printed once', () => {
+  const written: string[] = [];
+  const screen = { write: (text: string) => void written.push(text) };
+  const printer = new PromotionPrinter(screen, { info: () => undefined } as unknown as Logger);
+  for (const hindrances of [[], [{ text: 'no leader' }], [{ text: 'no leader' }]]) {
+    const status: Partial<PromotionStatus> = { step: 'ending replication', hindrances };
+    printer.show(status as PromotionStatus);
+  }
+  expect(written).toEqual(['no leader\n']);
+});

@@ -33,6 +33,7 @@ class CaughtUpStandby implements Promotable {
   revision = 20;
   isCorrupt = false;
   hasQuorum = true;
+  readonly isStalled = false;
   watchResetFailure: string | undefined;
   directWrite: DirectWrite | undefined;
   streams: ClientStreams = streams();

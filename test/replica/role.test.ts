@@ -164,6 +164,7 @@ describe('under --ha', () => {
     leadership: 'held',
     sinceElectedMs: 0,
     successor: undefined,
+    stalledBy: undefined,
     isSourceLost: false,
   };
   const requested: Change = { promotion: 'waiting' };
@@ -201,6 +202,7 @@ describe('under --ha', () => {
     [{ promotion: 'dismissed' }, { role: 'offline' }, true],
     [{ promotion: 'recorded' }, { leadership: 'lost' }, false],
     [{}, { leadership: 'lost', session: 'ended' }, false],
+    [{ promotion: 'recorded' }, { session: 'ended', stalledBy: 'b' }, true],
     [running('claiming'), { leadership: 'lost', role: 'claiming' }, false],
     [{}, { leadership: 'lost', role: 'claiming' }, true],
     [{}, { role: 'promoting', leadership: 'pending', successor: 'other' }, true],

@@ -20,6 +20,7 @@ interface ActivePeriodOptions extends Pick<DirectionParts, 'state' | 'opened'> {
   readonly role: LeadingRole;
   /** undefined when a promotion is resumed or a switchover claims the standby. */
   readonly takeover: TakeoverLink | undefined;
+  readonly own: () => InstanceInfo;
   readonly others: () => readonly InstanceInfo[];
 }
 
@@ -124,7 +125,9 @@ export class ActivePeriod {
 
   #view(nowMs: number): ActiveView {
     const session = this.#session;
-    const other = activeAmong(this.#options.others());
+    const { own, others } = this.#options;
+    const other = activeAmong(others());
+    const isNewer = ({ rank }: InstanceInfo): boolean => rank > own().rank;
     const sessionState = session?.hasEndedReplication ? 'ended' : 'open';
     const leadership = this.#leaderTerm > 0 ? 'held' : 'lost';
     return {
@@ -133,6 +136,7 @@ export class ActivePeriod {
       leadership: this.#hasLed ? leadership : 'pending',
       sinceElectedMs: nowMs - this.#heldMs,
       successor: other?.active && other.active.term > this.#term ? other.name : undefined,
+      stalledBy: session?.node.isPromotionStalled ? others().find(isNewer)?.name : undefined,
       isSourceLost: session?.isSourceLost ?? nowMs - this.#startedMs > SESSION_TIMEOUT_MS,
     };
   }

@@ -177,7 +177,8 @@ export class HaInstance implements Instance {
     if (role === 'promoting') await round.takeover?.stop();
     const takeover = role === 'promoting' ? undefined : round.takeover;
     const others = (): readonly InstanceInfo[] => this.#finder.others;
-    const period = new ActivePeriod(round.context, { role, takeover, state, opened, others });
+    const own = (): InstanceInfo => this.#info;
+    const period = new ActivePeriod(round.context, { role, takeover, state, opened, own, others });
     const feed = new Feed({ log: storage.log, dataDir, logger });
     const replicate = async (): Promise<void> => {
       const start = await this.#prepare(role, takeover?.cluster ?? round.cluster, period.signal);
@@ -187,7 +188,7 @@ export class HaInstance implements Instance {
       const confirmYield = (): boolean => period.confirmYield(isBeingPromoted(start.cluster));
       await runSession({
         ...start,
-        ha: { takeover, feed, describeInstance: () => this.#info, confirmYield },
+        ha: { takeover, feed, describeInstance: own, confirmYield },
       });
       if (period.isPromotionOvertaken) await this.#dropPromotion(start.cluster);
     };
@@ -223,7 +224,7 @@ export class HaInstance implements Instance {
 
   get #preferred(): InstanceInfo | undefined {
     return preferredForFailover(
-      { rank: this.#info.rank, index: this.#failoverIndex },
+      { rank: this.#rank, index: this.#failoverIndex },
       this.#finder.others,
     );
   }
@@ -234,15 +235,22 @@ export class HaInstance implements Instance {
     return lacks_entries || this.#summary?.learner === undefined ? 0 : confirmed;
   }
 
+  /** Two instances can be active at once during a promotion, and `#summary` is then outdated. */
+  get #rank(): number {
+    const leader = this.#active && this.#parts.opened()?.session.node.leader;
+    if (leader?.hasEndedReplication) return 2 * leader.lastPosition.term + 1;
+    const { lastTerm = 0, hasEndedReplication = false } = this.#summary ?? {};
+    return 2 * lastTerm + Number(hasEndedReplication);
+  }
+
   get #info(): InstanceInfo {
     const { config } = this.#context;
-    const { lastTerm = 0, hasEndedReplication = false } = this.#summary ?? {};
     const canFailOver = !this.#active && this.#passive?.blocker?.side !== 'destination';
     return {
       name: config.instanceName ?? hostname(),
       url: instanceUrl(config),
       learnerUrls: [...advertiseUrls(config)],
-      rank: 2 * lastTerm + Number(hasEndedReplication),
+      rank: this.#rank,
       ...(canFailOver && { failoverIndex: this.#failoverIndex }),
       ...(this.#active && { active: this.#active.info }),
     };

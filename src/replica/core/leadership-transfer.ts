@@ -83,6 +83,10 @@ export class LeadershipTransfer {
     this.#voters = new Set(options.voters);
   }
 
+  get hasLeader(): boolean {
+    return this.#leader !== NONE;
+  }
+
   /** Holds client writes until they can be proposed to the next leader. */
   hold(entries: readonly Entry[]): void {
     for (const entry of entries) this.#held.add(entry);

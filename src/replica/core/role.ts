@@ -281,6 +281,8 @@ export interface ActiveView {
   readonly sinceElectedMs: number;
   /** The name of another active instance that has a higher term. */
   readonly successor: string | undefined;
+  /** The name of an instance with a newer record, if this one's promotion finds no leader. */
+  readonly stalledBy: string | undefined;
   readonly isSourceLost: boolean;
 }
 
@@ -292,6 +294,7 @@ export function findReasonToStepDown(state: State, view: ActiveView): string | u
   // The leading instance may have dropped the promotion. Its feed tells.
   if (role === 'promoting' && leadership === 'pending' && successor !== undefined)
     return `${successor} leads the standby`;
+  if (view.stalledBy !== undefined) return `${view.stalledBy} has a newer record of the promotion`;
   // A promotion that has ended replication is finished by whichever instance has its record.
   if (role === 'promoting' || session === 'ended' || isRecorded(promotion)) return undefined;
   if (leadership === 'lost') return 'the standby has another leader';

@@ -104,6 +104,10 @@ export class PromotableStandby implements Promotable {
     return this.#session.node.leader.hasQuorum;
   }
 
+  get isStalled(): boolean {
+    return this.#session.node.isPromotionStalled;
+  }
+
   get hasCompleteLog(): boolean {
     const { requiredSourceIndex } = this.#session.node.leader;
     return requiredSourceIndex !== undefined && requiredSourceIndex <= this.#session.log.lastIndex;

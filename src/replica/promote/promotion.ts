@@ -37,6 +37,10 @@ const REMOVAL_TIMEOUT_MS = 15_000;
  * clients only when `promote` exits.
  */
 const OFFLINE_REMOVAL_TIMEOUT_MS = 100;
+const STALLED: PromotionIssue = {
+  code: 'PROMOTE_INCONSISTENT',
+  text: 'the standby cannot elect a leader. Start any member or instance that is down, or stop every instance and run `etcd-syncer promote --accept-loss --standby-only`',
+};
 
 /**
  * The view of the standby and the source that a promotion needs. The methods are listed in the
@@ -70,6 +74,8 @@ export interface Promotable {
   readonly isLeading: boolean;
   /** True if a majority of the members is connected. */
   readonly hasQuorum: boolean;
+  /** See `StandbyNode.isPromotionStalled`. */
+  readonly isStalled: boolean;
   /** True if the local log has every source entry that the standby's log refers to. */
   readonly hasCompleteLog: boolean;
   /** True if a majority of the members has all known entries. */
@@ -194,13 +200,15 @@ export class ReplicaPromotion implements Promotion {
     const isComplete = this.#missedWrites === 0 && !this.#hasDirectWrites;
     // A failover that begins with an election sends the members the whole local log.
     const willSendAll = !this.isRecorded && !standby.isLeading && standby.hasCompleteLog;
+    const isStalled = this.#promotedAt === undefined && standby.isStalled;
+    const blockers = isStalled ? [STALLED] : this.#blockers;
     return {
       step: this.#step,
       dry_run: this.request.dryRun,
       cluster_id: clusterId.toString(16),
       destination: standby.members.join(),
-      ready: this.#blockers.length === 0,
-      hindrances: this.#blockers,
+      ready: blockers.length === 0,
+      hindrances: blockers,
       warnings: this.#warnings,
       source_answers: this.#isSourceReachable,
       ...(silentMs === undefined ? {} : { source_silent_seconds: Math.round(silentMs) / 1_000 }),

@@ -129,10 +129,10 @@ export async function readRecordedClusters(
   return z.object({ source: HEX_ID, standby: HEX_ID }).safeParse(await readJson(path)).data;
 }
 
-/** Returns true if `text` is the contents of a file whose record has ended replication. */
-export function isEndedRecord(text: string | null | undefined): boolean {
+/** Returns `PromotionRecord.ended` for the contents of a file. */
+export function endedIn(text: string | null | undefined): number | undefined {
   const record = text?.includes('"ended"') ? parseJson(text)?.record : undefined;
-  return isLeaderRecord(record) && record.ended !== undefined;
+  return isLeaderRecord(record) ? record.ended : undefined;
 }
 
 /** Returns `RecordSummary.lastTerm` for the contents of a file; 0 if it is missing or corrupt. */

@@ -3,7 +3,7 @@ import { basename } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { AtomicFile, TEXT_FORMAT } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import { isEndedRecord } from './leader-record.ts';
+import { endedIn, lastTermIn } from './leader-record.ts';
 
 /** The contents of the shared files by name; null for a file that does not exist. */
 export type SharedFiles = Readonly<Record<string, string | null>>;
@@ -56,8 +56,7 @@ export async function storeSharedFiles(
     const text = files[basename(file.path)];
     if (text === undefined) continue;
     const isRecord = file.path === dataDir.standby;
-    const dropsPromotion = isRecord && !isEndedRecord(text) && isEndedRecord(await file.read());
-    if (dropsPromotion && !(await mayDropPromotion())) continue;
+    if (isRecord && (await keepsRecord(await file.read(), text, mayDropPromotion))) continue;
     if (text !== null) await file.writeIfChanged(text);
     if (text !== null || !isRecord) continue;
     await rm(file.path, { force: true }).catch((cause: unknown) => {
@@ -65,4 +64,16 @@ export async function storeSharedFiles(
       throw new SyncerError('DATA_DIR', message, {}, { cause });
     });
   }
+}
+
+/** The sender may not know that this instance has continued its promotion. */
+async function keepsRecord(
+  own: string | undefined,
+  received: string | null,
+  mayDropPromotion: () => Promise<boolean>,
+): Promise<boolean> {
+  const [ownEnd, receivedEnd] = [endedIn(own), endedIn(received)];
+  if (ownEnd === undefined) return false;
+  if (received === null || receivedEnd === undefined) return !(await mayDropPromotion());
+  return ownEnd === receivedEnd && lastTermIn(own) > lastTermIn(received);
 }

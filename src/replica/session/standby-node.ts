@@ -24,6 +24,8 @@ import { LeaderSteps, type LeaderStepsOptions } from './leader-steps.ts';
 import { RunReader, type RunReaderOptions } from './run-reader.ts';
 
 const TICK_MS = 50;
+/** Several of etcd's default election timeouts. */
+const STALL_MS = 5_000;
 
 /** The connection to one of the standby's etcd members. `MemberLink` implements it. */
 export interface MemberTransport {
@@ -89,6 +91,7 @@ export class StandbyNode {
   #hasFailed = false;
   #isClaimRefused = false;
   #hasYielded = false;
+  #leaderlessSinceMs: number | undefined;
   #sentBytes = 0;
   #leadershipTransfer: LeadershipTransfer | undefined;
 
@@ -207,6 +210,15 @@ export class StandbyNode {
   }
 
   /**
+   * True if a promotion finds no leader although a quorum is connected. If another process has appended
+   * entries, this one cannot be elected, and its single vote may not elect a real member either.
+   */
+  get isPromotionStalled(): boolean {
+    const nowMs = performance.now();
+    return nowMs - (this.#leaderlessSinceMs ?? nowMs) >= STALL_MS;
+  }
+
+  /**
    * True while the source is lost and the members are deliberately left without a leader, so that
    * their clients see the same outage as at the source's own followers. During a failover,
    * heartbeats resume once revisions have been skipped, or earlier if a member lags.
@@ -315,12 +327,16 @@ export class StandbyNode {
 
   #tick(): void {
     const nowMs = performance.now();
+    const { leader } = this;
+    const hasLeader = this.#leadershipTransfer?.hasLeader ?? leader.isLeading;
+    const needsLeader = !hasLeader && leader.hasEndedReplication && leader.hasQuorum;
+    this.#leaderlessSinceMs = needsLeader ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
     if (this.#leadershipTransfer !== undefined) {
       this.#send(this.#leadershipTransfer.tick(nowMs));
       this.stepped.notify();
       return;
     }
-    this.#handleReady(this.leader.tick(nowMs, this.isWithholdingHeartbeats));
+    this.#handleReady(leader.tick(nowMs, this.isWithholdingHeartbeats));
     this.requests.tick(nowMs);
   }
 

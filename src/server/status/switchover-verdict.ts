@@ -1,5 +1,5 @@
 import { formatSeconds } from '../../base/util/units.ts';
-import type { Verdict } from './status.ts';
+import type { Assessment } from './assessment.ts';
 import type { SwitchoverStatus } from './switchover-status.ts';
 import { type ActiveSwitchover, SWITCHOVER_STEPS } from './switchover-text.ts';
 
@@ -18,7 +18,7 @@ const WHEN_STUCK: Partial<Record<ActiveSwitchover['step'], { effect: string; act
   promoting: {
     effect: 'neither cluster accepts writes',
     action:
-      "Start the standby's members, or restore their connection to etcd-syncer. The switchover then completes automatically.",
+      "Start the standby's members, or restore their connection to etcd-syncer. The switchover then completes automatically. If it does not although most are connected, stop every instance, and run `etcd-syncer promote --accept-loss --standby-only` for the standby.",
   },
   'rolling-back': {
     effect: 'the source still depends on etcd-syncer for its quorum',
@@ -31,7 +31,7 @@ export function assessSwitchover({
   step,
   step_seconds: seconds = 0,
   waiting_for,
-}: ActiveSwitchover): Omit<Verdict, 'since'> & { readonly kind: string; readonly seconds: number } {
+}: ActiveSwitchover): Assessment {
   const stuck = seconds > STUCK_SECONDS ? WHEN_STUCK[step] : undefined;
   if (stuck === undefined) {
     return {

@@ -6,16 +6,20 @@ import {
 } from '../../base/errors/error-codes.ts';
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../base/util/units.ts';
-import { describeStep, describeStepProgress } from '../promotion/types.ts';
-import { describeFailbackStep, hasOutcome } from './failback-text.ts';
+import { type Assessment, capitalize } from './assessment.ts';
+import { hasOutcome } from './failback-text.ts';
 import { configurationIn, isConnected, isSilent } from './figures.ts';
 import type { TakeoverBlocker } from './ha-status.ts';
-import { describeOldSource, findOldSourceProblem } from './old-source-status.ts';
 import type { Phase } from './phase.ts';
+import {
+  assessFailback,
+  assessOldSource,
+  assessPromoted,
+  assessPromoting,
+} from './promotion-verdict.ts';
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
-import type { FailbackStatus } from './switchover-status.ts';
-import { activeSwitchover, ROLLBACK_SUSPENDED } from './switchover-text.ts';
+import { activeSwitchover } from './switchover-text.ts';
 import { assessSwitchover, recentRollback } from './switchover-verdict.ts';
 
 /*
@@ -40,19 +44,6 @@ const CAUSE_WINDOW_MS = 15_000;
 const RETRIED_WITHIN_MS = 5_000;
 
 type Side = NonNullable<Verdict['side']>;
-
-/** A verdict derived from a single status, which cannot tell when the problem began. */
-interface Assessment extends Omit<Verdict, 'since'> {
-  /**
-   * Identifies the problem across samples. The text cannot, because the numbers in it keep
-   * changing.
-   */
-  readonly kind: string;
-  /** How long the problem had already lasted when it was detected. */
-  readonly seconds?: number;
-  /** Appended to the action, even if an error's advice replaces that action. */
-  readonly hint?: string;
-}
 
 /**
  * The advice includes --endpoints because etcdctl would otherwise query the local cluster, which is
@@ -478,102 +469,8 @@ function assessPassive(status: Status): Assessment {
       };
 }
 
-function assessPromoting({ promotion, replica }: Status): Assessment {
-  const members = replica?.members.filter(({ non_voting }) => !non_voting) ?? [];
-  const away = members.filter(({ state }) => state === 'away').map(({ id }) => id);
-  // The members also disconnect for the last moment of a promotion, when they have every entry.
-  const isStuck = replica !== undefined && (!replica.leading || replica.committed < replica.index);
-  if (isStuck && away.length > 0 && 2 * away.length >= members.length) {
-    return {
-      kind: 'promoting without a quorum',
-      state: 'bad',
-      text: 'The promotion is waiting: too few standby members are connected',
-      detail: '',
-      action: `Leave etcd-syncer running, and start these standby members: ${away.join(', ')}.`,
-    };
-  }
-  const { step = 'asking the source', progress } = promotion ?? {};
-  const progressText = progress === undefined ? '' : `: ${describeStepProgress(progress)}`;
-  const text = 'Promotion in progress: do not switch clients yet';
-  return {
-    kind: 'promoting',
-    state: 'warning',
-    text,
-    detail: `${capitalize(describeStep(step))}${progressText}.`,
-    side: 'source',
-  };
-}
-
-/** Returns undefined if there is nothing to add to the news of the promotion. */
-function assessOldSource(status: Status, nowMs: number): Assessment | undefined {
-  const { old_source } = status;
-  if (old_source === undefined) return undefined;
-  if (old_source.state === 'standby') return FAILED_BACK;
-  const problem = findOldSourceProblem(old_source, nowMs);
-  if (problem === undefined) return undefined;
-  return {
-    ...problem,
-    kind: problem.text,
-    side: 'source',
-    detail: `It ${describeOldSource(old_source)}.`,
-    action: actionOf(problem.code, configurationIn(status)),
-  };
-}
-
-const FAILED_BACK: Assessment = {
-  kind: 'failed back',
-  state: 'good',
-  text: 'Promotion complete, and the old source has become a standby',
-  detail: 'This process replicates nothing, and no longer watches the old source.',
-};
-
-/**
- * A process that was started to replicate may instead have found the record of an old promotion,
- * which deserves a warning.
- */
-function assessPromoted(status: Status): Assessment {
-  const { promotion, switchover } = status;
-  if (promotion?.promoted_before === true && promotion.step === 'done') {
-    return {
-      kind: 'promoted before',
-      state: 'warning',
-      text: 'The destination was already promoted: nothing is being replicated',
-      detail: '',
-      action: ERROR_CODES.DEST_PROMOTED.action,
-    };
-  }
-  const isSettling = promotion?.step === 'settling leases';
-  const next =
-    configurationIn(status) === 'zookeeper'
-      ? 'Leave etcd-syncer running until the ensemble is shut down for good: it reports if the ensemble returns.'
-      : 'Leave etcd-syncer running: when the old source returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
-  return {
-    kind: 'promoted',
-    state: 'good',
-    text: 'Promotion complete: switch clients to the destination',
-    detail: switchover?.rollback_suspended
-      ? `${capitalize(ROLLBACK_SUSPENDED)}.`
-      : 'Replication has ended permanently.',
-    action: isSettling ? 'Leave etcd-syncer running until the leases are settled.' : next,
-  };
-}
-
-function assessFailback(failback: FailbackStatus): Assessment {
-  return {
-    kind: 'failback',
-    state: 'warning',
-    text: 'A failback is in progress: the promoted cluster has no standby yet',
-    detail: `${capitalize(describeFailbackStep(failback))}.`,
-    action: 'Leave etcd-syncer running, and keep clients away from the old source.',
-  };
-}
-
 function describeBacklog({ entries, seconds }: Status['lag']): string {
   if (entries === 0)
     return 'the destination has every entry that the source is known to have committed';
   return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} pending, the oldest for ${formatSeconds(seconds)}`;
-}
-
-function capitalize(text: string): string {
-  return text.charAt(0).toUpperCase() + text.slice(1);
 }

@@ -9,7 +9,10 @@ import { loseMemberForGood } from './lost-member.ts';
 import { Disk } from './machine/disk.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
-import { standbyOnlyMarkIn } from '../../../src/replica/cluster/promotion-mark.ts';
+import {
+  hasPromotionMark,
+  standbyOnlyMarkIn,
+} from '../../../src/replica/cluster/promotion-mark.ts';
 import { insist, launch, RELEASE, STANDBY_ONLY } from './recovery.ts';
 import { Resizer } from './resize.ts';
 import { BEGIN, randomSchedule } from './schedule.ts';
@@ -531,6 +534,23 @@ export const SCENARIOS = {
       );
   },
 
+  'newer-promotion-record': async (world: World): Promise<void> => {
+    const { operator, passive, absent } = await outdateFailover(world);
+    passive.start();
+    await waitFor(world, 'a leader', () => world.invariants.primary === world.clusters[1]);
+    absent.start();
+    await operator.converge();
+  },
+
+  'newer-promotion-record-lost': async (world: World): Promise<void> => {
+    const { operator, active, passive, absent } = await outdateFailover(world);
+    await waitFor(world, 'advice', () => /--standby-only/.test(active.status?.verdict?.text ?? ''));
+    active.crash();
+    assert.equal(await insist(world, STANDBY_ONLY, world.clusters[1]), 'done');
+    for (const host of [active, passive, absent]) host.start();
+    await operator.converge();
+  },
+
   'thaw-after-failover': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2);
     world.once('after an ended standby.json', passive, () => active.freeze());
@@ -732,6 +752,27 @@ async function failOverWithUnequalLists(
   assert(await operator.failOver(), 'the failover was refused');
   await operator.converge();
   assert(world.countOf('after failback completed') > 0, 'no failback was needed');
+}
+
+/** With one member down, the other instance continues a frozen instance's failover, and dies. */
+async function outdateFailover(world: World) {
+  const pair = await setUp(world, 2, 1, 3);
+  const { operator, active, passive } = pair;
+  const [source, { members }] = world.clusters;
+  const [absent, watched] = members;
+  assert(absent !== undefined && watched !== undefined);
+  absent.crash();
+  world.network.partition(source.members, world.instances, 20_000);
+  assert(await operator.failOver(active), 'the failover was refused');
+  const isMarked = (): boolean => hasPromotionMark([...watched.membership.members.values()]);
+  assert(await world.until(isMarked, 30_000, 1), 'the promotion was not marked');
+  await world.sleep(30);
+  active.freeze();
+  const { term } = watched;
+  assert(await world.until(() => watched.appliedPosition.term > term, 30_000, 1), 'no successor');
+  passive.crash();
+  active.thaw();
+  return { ...pair, absent };
 }
 
 /** Runs `promote --standby-only`, and kills it once most members list its first mark. */

@@ -31,6 +31,8 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'restart-during-failover':
     'a failover completes when its first instance returns as a passive one',
   'two-instances-fail-over': 'a failover completes when two instances resume it',
+  'newer-promotion-record': 'a stalled promotion is left to the instance with the newer record',
+  'newer-promotion-record-lost': 'a promotion that no instance can finish says how to finish it',
   'thaw-after-failover': 'a thawed instance keeps running when the other has finished its failover',
   'stale-common-revision':
     'a failback saves every lost write after two instances have run the failover',
