@@ -29,6 +29,7 @@ import {
 import { alreadyPromoted } from '../core/role.ts';
 import { CONFIRM_MS, FAST_POLL_MS, independent } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
@@ -75,6 +76,8 @@ export async function findStandby(
       if (code !== 'STANDBY_REMOVED' && code !== 'STANDBY_MEMBERS') throw error;
       if (await importPromotion(context, { http, peerTls: tls }, sourceId)) throw alreadyPromoted();
       if (await isMarkedPromoted(dataDir)) throw alreadyPromoted();
+      if (code === 'STANDBY_MEMBERS' && (await hasRemovedLeader(context, http)))
+        throw alreadyPromoted();
       if (!hasEndedReplication) await refuseIndependent(context, http);
       throw error;
     }
@@ -145,6 +148,19 @@ async function importPromotion(
   const members = byAgreement((await settle(lists)).values)[0]?.members ?? [];
   if (members.some(isVirtual) || !members.some(hasPublished)) return false;
   return await importPromotionKey(context, { ...client, members }, sourceId);
+}
+
+/** Recognizes a promoted standby whose members no longer match the known peer URLs. */
+async function hasRemovedLeader({ config, logger }: RunContext, http: PeerHttp): Promise<boolean> {
+  const leader = (await readRecordSummary(config.dataDir.standby))?.leader;
+  if (leader === undefined) return false;
+  const ask = async (url: string): Promise<boolean> => {
+    const { clusterId, members } = await fetchStandbyMembers(http, url);
+    const own = ownMember(members, [url]);
+    if (own === undefined || !members.every(hasPublished)) return false;
+    return await new PeerPorts(http, clusterId, logger).hasRemoved(own, leader);
+  };
+  return (await settle(config.standbyPeers.map(ask))).values.includes(true);
 }
 
 /**

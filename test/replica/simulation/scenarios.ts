@@ -121,6 +121,17 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'missed-shrinking-and-failover': async (world: World): Promise<void> => {
+    const { operator, active, passive } = await setUp(world, 2, 1, 3);
+    passive.crash();
+    await new Resizer(world, world.clusters[1]).resize(1);
+    await operator.failOver(active);
+    await waitFor(world, 'the promotion', () => active.status?.promotion?.step === 'done');
+    passive.start();
+    await waitFor(world, 'the other instance', () => passive.status?.phase === 'promoted');
+    await operator.converge();
+  },
+
   'only-member-replaced': async (world: World): Promise<void> => {
     const { operator } = await setUpWith(world, { mayGrow: true });
     const [, standby] = world.clusters;

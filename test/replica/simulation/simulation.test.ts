@@ -43,6 +43,7 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
   'growth-and-shrinking': 'both clusters go from 1 to 5 members and back, and switch over',
   'failover-with-unstarted-member':
     'a failover removes an unstarted member, even if the other one forgets the last removals',
+  'missed-shrinking-and-failover': 'an instance recognizes a promoted standby that has shrunk',
   'only-member-replaced':
     'the standby is found after its only member was replaced between two polls',
   'takeover-after-growth': 'an instance that has missed an addition does not undo it by reseeding',
