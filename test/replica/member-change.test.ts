@@ -163,3 +163,12 @@ test('a spare wildcard listener is offered under the host of the listed virtual 
   const config = loadConfig({ mode: 'replica', standbyListenPeerUrls: at('0.0.0.0').join() }, {});
   expect(offeredUrls(config, standbyOf('Rvv'))).toEqual(at('host'));
 });
+
+test('a repeated attempt does not take a new, unstarted member for a virtual one', () => {
+  const standby = standbyOf('Rvv');
+  const earlier = votersIn([membersOf(standby)]);
+  const unnamed = { ...standby.virtual[0], name: '' };
+  const added = { ...unnamed, id: NEW };
+  expect(votersIn([[...standby.real, added]], earlier).virtual).toEqual([]);
+  expect(votersIn([[...standby.real, unnamed]], earlier).virtual).toEqual([unnamed]);
+});

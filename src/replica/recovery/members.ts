@@ -28,16 +28,19 @@ export interface Voters {
  * to another's, as planned ones are, or if the started members lack a quorum.
  *
  * @param lists the most trusted one first, which decides on the real members
+ * @param earlier the result of the command's previous attempt. A member that has been added since
+ *   can cost the quorum too.
  */
-export function votersIn(lists: readonly (readonly Member[])[]): Voters {
+export function votersIn(lists: readonly (readonly Member[])[], earlier?: Voters): Voters {
   const [voters = [], ...others] = lists.map(list => list.filter(({ isLearner }) => !isLearner));
   const all = [...voters, ...others.flat()];
   const named = all.filter(isVirtual);
   const lacksQuorum = 2 * voters.filter(hasPublished).length <= voters.length;
+  const wasVirtual = (id: bigint): boolean => earlier?.virtual.some(each => each.id === id) ?? true;
   const hasLostName = ({ id }: Member): boolean =>
     all.every(other => other.id !== id || other.name === '') &&
     (all.some(other => other.id === id + 1n || other.id === id - 1n) ||
-      (lacksQuorum && named.length === 0));
+      (lacksQuorum && named.length === 0 && wasVirtual(id)));
   const virtual = new Map([...all.filter(hasLostName), ...named].map(each => [each.id, each]));
   const servers = voters.filter(({ id }) => !virtual.has(id));
   const unstarted = unstartedSecond([...servers, ...named]);

@@ -49,9 +49,11 @@ export async function releaseSource(
   const { config, logger } = context;
   using peers = await openPeerClient(peerFilesOf(config), logger);
   let confirmed: ReleaseReport | undefined;
+  let earlier: Survey | undefined;
   let ledSinceMs: number | undefined;
   const attempt = async (): Promise<ReleaseReport> => {
-    const survey = await surveyCluster(peers.http, config.sourcePeers, logger);
+    const survey = await surveyCluster(peers.http, config.sourcePeers, logger, earlier);
+    earlier = survey;
     const { real, remaining, listed } = survey;
     if (hasPromotionMark(listed))
       throw refused(

@@ -134,7 +134,7 @@ export class ReplicaStandbyPromotion {
     const urls =
       this.#survey?.real.flatMap(({ peerUrls }) => peerUrls) ??
       (await configuredStandbyPeers(this.#context));
-    const survey = await surveyCluster(http, urls, logger);
+    const survey = await surveyCluster(http, urls, logger, this.#survey);
     const { real, remaining, listed } = survey;
     const clientPorts = { members: real, http, peerTls };
     const mark = standbyOnlyMarkIn(listed);

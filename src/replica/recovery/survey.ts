@@ -26,11 +26,16 @@ export interface Survey extends Voters {
   readonly remaining: readonly Member[];
 }
 
-/** Finds a cluster from any of its peer URLs. Throws PEER_UNREACHABLE unless a majority responds. */
+/**
+ * Finds a cluster from any of its peer URLs. Throws PEER_UNREACHABLE unless a majority responds.
+ *
+ * @param earlier see `votersIn`
+ */
 export async function surveyCluster(
   http: PeerHttp,
   urls: readonly string[],
   logger: Logger,
+  earlier?: Voters,
 ): Promise<Survey> {
   const given = await settle(urls.map(url => fetchMembers(http, url)));
   const [first] = byAgreement(given.values);
@@ -47,12 +52,15 @@ export async function surveyCluster(
     );
 
   const ports = new PeerPorts(http, first.clusterId, logger);
-  const { real } = votersIn([first, ...given.values].map(({ members }) => members));
+  const { real } = votersIn(
+    [first, ...given.values].map(({ members }) => members),
+    earlier,
+  );
   const { values: views, errors } = await settle(
     real.map(async at => ({ at, members: await ports.listAt(at) })),
   );
   const lists = [...byAgreement(views), first].map(({ members }) => members);
-  const voters = votersIn(lists);
+  const voters = votersIn(lists, earlier);
   const responding = voters.real.filter(({ id }) => views.some(({ at }) => at.id === id));
   if (!isMajority(responding.length, voters)) {
     const silent = namesOf(voters.real.filter(member => !responding.includes(member)));

@@ -52,8 +52,8 @@ export async function releaseStandby(
   const { config, logger } = context;
   const { dataDir } = config;
   using peers = await openPeerClient(standbyFilesOf(config), logger);
-  const readSurvey = async (): Promise<Survey> =>
-    withAdoptionMembers(await surveyCluster(peers.http, config.standbyPeers, logger));
+  const readSurvey = async (earlier?: Survey): Promise<Survey> =>
+    withAdoptionMembers(await surveyCluster(peers.http, config.standbyPeers, logger, earlier));
   const survey = await readSurvey();
   const sourceId = await identifySource(context, survey);
   await requireOwnStandby(dataDir, survey, sourceId);
@@ -68,7 +68,7 @@ export async function releaseStandby(
   const learners = sourceId === undefined ? undefined : await removeOwnLearners(context, sourceId);
   const options = { termLimit: Number.POSITIVE_INFINITY, logger, signal };
   await repeatAfterSetbacks(
-    async () => removeVirtualMembers(await readSurvey(), options),
+    async () => removeVirtualMembers(await readSurvey(survey), options),
     logger,
     signal,
   );
