@@ -47,6 +47,7 @@ export async function followSwitchover(
       if (end !== undefined) return end;
       const active = activeSwitchover(status.switchover);
       if (active !== undefined) show(describeSwitchoverStep(active));
+      else if (status.switchover?.pending) show('waiting for an instance to finish the switchover');
     }
     if (interrupted.aborted && !hasAborted) {
       if (status?.switchover?.attempt?.step === 'rolling-back')
@@ -72,14 +73,15 @@ function endOf(status: Status, { from, to, count }: Followed): SwitchoverEnd | u
   }
   if (switchover?.rollback_suspended)
     throw new SyncerError('SWITCHOVER_FAILED', ROLLBACK_SUSPENDED);
+  if ((switchover?.count ?? 0) > count) return { outcome: 'completed', from, to };
+  if (switchover?.pending) return undefined;
   if (ha?.role === 'standby') {
     const text = `this instance became passive during the switchover; ${describeActiveInstance(ha)}`;
     throw new SyncerError('INTERRUPTED', text);
   }
   // A process that is starting may not have read its switchover record yet.
   if (phase === 'starting') return undefined;
-  const isCompleted = (switchover?.count ?? 0) > count || source.cluster_id === to;
-  return { outcome: isCompleted ? 'completed' : 'rolled-back', from, to };
+  return { outcome: source.cluster_id === to ? 'completed' : 'rolled-back', from, to };
 }
 
 async function abort(running: Pick<RunningSyncer, 'call'>): Promise<void> {

@@ -9,6 +9,7 @@ import { FOLLOWING } from '../server/status/example-status.ts';
 
 const DOWN = new SyncerError('STATUS_UNREACHABLE', 'connection refused');
 const STARTING: Status = { ...FOLLOWING, phase: 'starting' };
+const PENDING: Status = { ...FOLLOWING, switchover: { count: 0, reversed: false, pending: true } };
 
 function at(step: SwitchoverAttempt['step'] | undefined, count = 0): Status {
   const attempt = step && { step, from: 'a', to: 'b', started_at: '' };
@@ -35,6 +36,7 @@ async function follow(responses: (Status | Error)[], interrupted = new AbortCont
 test.each<[string, Status[], string]>([
   ['resumes it', [at('promoting'), at('completed', 1)], 'completed'],
   ['had completed it', [at(undefined, 1)], 'completed'],
+  ['leaves it to another instance', [PENDING, at(undefined, 1)], 'completed'],
   ['had rolled it back', [at(undefined)], 'rolled-back'],
 ])('follows a switchover across a restart of a process that %s', async (_, after, outcome) => {
   expect(await follow([at('fencing'), DOWN, STARTING, ...after])).toEqual({ outcome, posted: [] });

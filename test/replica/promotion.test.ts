@@ -34,6 +34,7 @@ class CaughtUpStandby implements Promotable {
   isCorrupt = false;
   hasQuorum = true;
   readonly isStalled = false;
+  lacksSnapshot = false;
   watchResetFailure: string | undefined;
   directWrite: DirectWrite | undefined;
   streams: ClientStreams = streams();
@@ -377,13 +378,16 @@ test('replication from a running source does not end while the standby has no qu
   });
 });
 
-test("a failover's dry run is not ready without a quorum", async () => {
-  const standby = Object.assign(new CaughtUpStandby(0), { hasQuorum: false });
-  expect(await promote(standby, true, true)).toMatchObject({
-    ready: false,
-    error: { code: 'PROMOTE_INCONSISTENT' },
-  });
-});
+test.each([{ hasQuorum: false }, { lacksSnapshot: true }])(
+  "a failover's dry run is not ready with %o",
+  async state => {
+    const standby = Object.assign(new CaughtUpStandby(0), state);
+    expect(await promote(standby, true, true)).toMatchObject({
+      ready: false,
+      error: { code: 'PROMOTE_INCONSISTENT' },
+    });
+  },
+);
 
 test("a failover's dry run reports no loss for entries that the election will deliver", async () => {
   const standby = Object.assign(new CaughtUpStandby(0, false), { confirmed: 0 });

@@ -5,6 +5,7 @@ import { mostSettled } from '../../base/util/most-settled.ts';
 import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished } from './attributes.ts';
+import { hasRemoved, withoutOutdated } from './removals.ts';
 
 /**
  * Matches the name that a virtual member gets when the standby is seeded, that is, when it installs
@@ -83,11 +84,14 @@ export async function discoverStandby(
   knownId?: bigint,
 ): Promise<StandbyCluster> {
   const results = await mostSettled(
-    peers.map(url => fetchStandbyMembers(http, url)),
+    peers.map(async url => ({ url, ...(await fetchStandbyMembers(http, url)) })),
     STRAGGLER_MS,
   );
   const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
-  const [view] = byAgreement(views);
+  const current = await withoutOutdated(views, ({ url, clusterId }, memberId) =>
+    hasRemoved(http, url, { clusterId, memberId }),
+  );
+  const [view] = byAgreement(current);
   if (view === undefined) {
     const reasons = results.map(result => ('reason' in result ? errorText(result.reason) : ''));
     throw new SyncerError(

@@ -17,6 +17,7 @@ import {
   promotedElsewhere,
   standbyOnlyMarkIn,
 } from '../cluster/promotion-mark.ts';
+import { hasRemoved } from '../cluster/removals.ts';
 import {
   byAgreement,
   discoverStandby,
@@ -29,7 +30,6 @@ import {
 import { alreadyPromoted } from '../core/role.ts';
 import { CONFIRM_MS, FAST_POLL_MS, independent } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
-import { PeerPorts } from '../peer/peer-ports.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { importPromotionKey } from '../recovery/promotion-key.ts';
@@ -151,14 +151,13 @@ async function importPromotion(
 }
 
 /** Recognizes a promoted standby whose members no longer match the known peer URLs. */
-async function hasRemovedLeader({ config, logger }: RunContext, http: PeerHttp): Promise<boolean> {
+async function hasRemovedLeader({ config }: RunContext, http: PeerHttp): Promise<boolean> {
   const leader = (await readRecordSummary(config.dataDir.standby))?.leader;
   if (leader === undefined) return false;
   const ask = async (url: string): Promise<boolean> => {
     const { clusterId, members } = await fetchStandbyMembers(http, url);
-    const own = ownMember(members, [url]);
-    if (own === undefined || !members.every(hasPublished)) return false;
-    return await new PeerPorts(http, clusterId, logger).hasRemoved(own, leader);
+    if (!members.every(hasPublished)) return false;
+    return await hasRemoved(http, url, { clusterId, memberId: leader });
   };
   return (await settle(config.standbyPeers.map(ask))).values.includes(true);
 }

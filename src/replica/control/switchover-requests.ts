@@ -31,6 +31,7 @@ export class SwitchoverRequests implements SwitchoverApi {
       count,
       reversed: count % 2 === 1,
       ...(attempt && { attempt }),
+      ...(state.switchover?.isRunning === false && { pending: true }),
       ...(failback && { failback }),
       ...(state.switchover?.rollback === 'suspended' && { rollback_suspended: true }),
     };

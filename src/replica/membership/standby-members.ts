@@ -11,6 +11,7 @@ import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';
 import { isOwn, ledBy } from '../cluster/own-members.ts';
 import { hasPromotionMark, standbyOnlyMarkIn } from '../cluster/promotion-mark.ts';
+import { withoutOutdated } from '../cluster/removals.ts';
 import {
   byAgreement,
   classifyMembers,
@@ -131,7 +132,7 @@ export class StandbyMembers {
     // had the time to follow it.
     const deadlineMs = performance.now() + 2 * CONFIRM_MS;
     while (
-      this.#mayHaveMissedChange(await this.#read(this.#connected)) &&
+      (await this.#mayHaveMissedChange(await this.#read(this.#connected))) &&
       performance.now() < deadlineMs
     )
       await sleep(FAST_POLL_MS);
@@ -148,10 +149,9 @@ export class StandbyMembers {
    * STANDBY_UNREACHABLE if there is none.
    */
   confirm(): Promise<void> {
-    const { http, lastChangeIndex } = this.#options;
-    const ports = new PeerPorts(http, this.#cluster.clusterId, this.#context.logger);
+    const ports = this.#ports;
     return this.#confirmations.run(async () => {
-      const index = lastChangeIndex();
+      const index = this.#options.lastChangeIndex();
       const reads = this.#following.map(at => ports.awaitApplied(at).then(() => this.#viewAt(at)));
       const view = await Promise.any(reads).catch(({ errors }: AggregateError) => {
         const reason = errors.map(errorText).join('; ') || 'no member is in sync';
@@ -201,6 +201,10 @@ export class StandbyMembers {
     } finally {
       this.#isPolling = false;
     }
+  }
+
+  get #ports(): PeerPorts {
+    return new PeerPorts(this.#options.http, this.#cluster.clusterId, this.#context.logger);
   }
 
   get #connected(): readonly Member[] {
@@ -279,7 +283,9 @@ export class StandbyMembers {
     ]);
     if (2 * rejecting.length > cluster.real.length) return this.#followRecreated(rejecting);
     const changed =
-      following.length > 0 ? this.#changedAtAll(current, following) : this.#missedChange(views);
+      following.length > 0
+        ? this.#changedAtAll(current, following)
+        : await this.#missedChange(views);
     if (changed === undefined) return;
     if (this.#options.servesReads()) await this.confirm();
     else if (hasLasted('changed', changed.at)) this.#follow(changed);
@@ -295,11 +301,11 @@ export class StandbyMembers {
   }
 
   /**
-   * Returns a newer list than the session's, while no member follows. The commit indexes tell which
-   * is newest. Without them, half of the members suffice, because a session that began with a lagging
+   * Returns a newer list than the session's, while no member follows. Commit indexes or a removal tell
+   * which is newest. Otherwise half of the members suffice, because a session that began with a lagging
    * member's list may be unable to win its election.
    */
-  #missedChange(views: readonly MemberView[]): MemberView | undefined {
+  async #missedChange(views: readonly MemberView[]): Promise<MemberView | undefined> {
     const size = this.#cluster.real.length;
     const commitAt = ({ at }: MemberView): number => this.#options.probedCommit(at.id);
     const seeded = views.filter(
@@ -307,15 +313,18 @@ export class StandbyMembers {
     );
     const commits = seeded.map(commitAt).filter(index => index > 0);
     const isProbed = 2 * commits.length > size;
-    const newest = seeded.filter(view => !isProbed || commitAt(view) === Math.max(...commits));
+    const newest = isProbed
+      ? seeded.filter(view => commitAt(view) === Math.max(...commits))
+      : await withoutOutdated(seeded, ({ at }, id) => this.#ports.hasRemoved(at, id));
     const changed = this.#commonChange(newest);
-    const isUnanimous = isProbed && changed.length === newest.length;
+    const isUnanimous =
+      (isProbed || newest.length < seeded.length) && changed.length === newest.length;
     return isUnanimous || 2 * changed.length >= size ? changed[0] : undefined;
   }
 
-  #mayHaveMissedChange(views: readonly MemberView[]): boolean {
+  async #mayHaveMissedChange(views: readonly MemberView[]): Promise<boolean> {
     if (this.#following.length > 0 || this.#options.hasEndedReplication()) return false;
-    return this.#missedChange(views) !== undefined;
+    return (await this.#missedChange(views)) !== undefined;
   }
 
   /** Returns the views that have the most common list other than the session's. */

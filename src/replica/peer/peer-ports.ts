@@ -5,6 +5,7 @@ import type { Entry, Message } from '../../etcd/wire/types.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp, peerHeaders, peerUrl } from '../../transport/peer-http.ts';
 import { PEER_VERSION, postMessage, proposalTo } from '../../transport/post-message.ts';
+import { hasRemoved, probeStream } from '../cluster/removals.ts';
 
 const HASH_TIMEOUT_MS = 120_000;
 
@@ -33,12 +34,14 @@ export class PeerPorts {
   }
 
   async hasRemoved(member: Member, id: bigint): Promise<boolean> {
-    return (await this.#probeStream(member, id)).status === 410;
+    const { http, clusterId } = this;
+    return await hasRemoved(http, await http.urlOf(member), { clusterId, memberId: id });
   }
 
   /** Rejects unless the server at the member's address is of this cluster, and lists `id`. */
   async requirePeer(member: Member, id: bigint): Promise<void> {
-    const { status, body } = await this.#probeStream(member, id);
+    const peer = { clusterId: this.clusterId, memberId: id };
+    const { status, body } = await probeStream(this.http, await this.http.urlOf(member), peer);
     if (!body.includes('to field mismatch'))
       throw new SyncerError('PEER_UNREACHABLE', `${member.peerUrls} returned status ${status}`);
   }
@@ -82,12 +85,6 @@ export class PeerPorts {
     await this.#post(member, message).catch((error: unknown) => {
       this.#logger.debug({ reason: errorText(error) }, 'could not post a raft message');
     });
-  }
-
-  /** Without X-Raft-To, a member opens no stream. It refuses a removed ID with 410. */
-  async #probeStream(member: Member, id: bigint): ReturnType<PeerHttp['get']> {
-    const url = await this.#url(member, `/raft/stream/message/${formatId(id)}`);
-    return await this.http.get(url, this.#headers(id));
   }
 
   async #post(member: Member, message: Message): Promise<void> {

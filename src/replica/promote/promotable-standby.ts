@@ -104,6 +104,10 @@ export class PromotableStandby implements Promotable {
     return this.#session.node.leader.hasQuorum;
   }
 
+  get lacksSnapshot(): boolean {
+    return this.#session.node.lacksSnapshot;
+  }
+
   get isStalled(): boolean {
     return this.#session.node.isPromotionStalled;
   }

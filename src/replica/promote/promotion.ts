@@ -37,10 +37,6 @@ const REMOVAL_TIMEOUT_MS = 15_000;
  * clients only when `promote` exits.
  */
 const OFFLINE_REMOVAL_TIMEOUT_MS = 100;
-const STALLED: PromotionIssue = {
-  code: 'PROMOTE_INCONSISTENT',
-  text: 'the standby cannot elect a leader. Start any member or instance that is down, or stop every instance and run `etcd-syncer promote --accept-loss --standby-only`',
-};
 
 /**
  * The view of the standby and the source that a promotion needs. The methods are listed in the
@@ -76,6 +72,8 @@ export interface Promotable {
   readonly hasQuorum: boolean;
   /** See `StandbyNode.isPromotionStalled`. */
   readonly isStalled: boolean;
+  /** True if the quorum includes a member that needs a new snapshot of the source. */
+  readonly lacksSnapshot: boolean;
   /** True if the local log has every source entry that the standby's log refers to. */
   readonly hasCompleteLog: boolean;
   /** True if a majority of the members has all known entries. */
@@ -201,7 +199,9 @@ export class ReplicaPromotion implements Promotion {
     // A failover that begins with an election sends the members the whole local log.
     const willSendAll = !this.isRecorded && !standby.isLeading && standby.hasCompleteLog;
     const isStalled = this.#promotedAt === undefined && standby.isStalled;
-    const blockers = isStalled ? [STALLED] : this.#blockers;
+    const blockers: readonly PromotionIssue[] = isStalled
+      ? [{ code: 'PROMOTE_INCONSISTENT', text: describeStall(standby) }]
+      : this.#blockers;
     return {
       step: this.#step,
       dry_run: this.request.dryRun,
@@ -453,6 +453,12 @@ export class ReplicaPromotion implements Promotion {
     this.#requireQuorum();
   }
 
+  #requireSnapshot(): void {
+    const { standby } = this.#options;
+    if (standby.lacksSnapshot)
+      throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', describeStall(standby)));
+  }
+
   #requireQuorum(): void {
     if (this.#options.standby.hasQuorum) return;
     const text = this.#isSourceReachable
@@ -546,6 +552,7 @@ export class ReplicaPromotion implements Promotion {
       const text = 'the source was lost while the standby was waiting for a snapshot of it';
       throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
     }
+    if (this.request.dryRun) this.#requireSnapshot();
     const isDone = (isStragglerWaitOver: boolean): boolean =>
       !standby.isLeading || this.#isCaughtUp(isStragglerWaitOver);
     if (standby.isLeading)
@@ -574,6 +581,8 @@ export class ReplicaPromotion implements Promotion {
       const waitedMs = performance.now() - startedMs;
       if (standby.confirmed >= index && isDone(waitedMs >= stragglerMs)) return;
       if (waitedMs >= CATCH_UP_TIMEOUT_MS) {
+        this.#requireQuorum();
+        if (!this.#isSourceReachable) this.#requireSnapshot();
         const text = `the standby members did not catch up with source index ${index} in time`;
         throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
       }
@@ -590,4 +599,11 @@ export class ReplicaPromotion implements Promotion {
     this.#blockers = [{ code: error.code, text: error.message }];
     return error;
   }
+}
+
+function describeStall({ lacksSnapshot }: Promotable): string {
+  const cause = lacksSnapshot
+    ? "the standby's quorum depends on a member that needs a snapshot of the source. Start the members that are down"
+    : 'the standby cannot elect a leader. Start any member or instance that is down';
+  return `${cause}, or stop every instance and run \`etcd-syncer promote --accept-loss --standby-only\``;
 }

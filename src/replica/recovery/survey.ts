@@ -8,6 +8,7 @@ import { required } from '../../base/util/required.ts';
 import { fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished } from '../cluster/attributes.ts';
+import { withoutOutdated } from '../cluster/removals.ts';
 import { byAgreement, isVirtual } from '../cluster/standby-cluster.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { isMajority, namesOf, type Voters, votersIn } from './members.ts';
@@ -59,7 +60,9 @@ export async function surveyCluster(
   const { values: views, errors } = await settle(
     real.map(async at => ({ at, members: await ports.listAt(at) })),
   );
-  const lists = [...byAgreement(views), first].map(({ members }) => members);
+  const current = await withoutOutdated(views, ({ at }, id) => ports.hasRemoved(at, id));
+  const outdated = views.filter(view => !current.includes(view));
+  const lists = [...byAgreement(current), ...outdated, first].map(({ members }) => members);
   const voters = votersIn(lists, earlier);
   const responding = voters.real.filter(({ id }) => views.some(({ at }) => at.id === id));
   if (!isMajority(responding.length, voters)) {

@@ -216,6 +216,13 @@ export class SnapshotSupply {
     this.#host.handleReady(this.#leader.finishInstall(member.id));
   }
 
+  /** True if the leader has no majority until it downloads a snapshot, or a member returns. */
+  get needsDownload(): boolean {
+    const { isLeading, hasQuorum } = this.#leader;
+    const canSupply = (): boolean => this.suppliesStored || this.suppliesReset;
+    return isLeading && hasQuorum && this.#lacksMajority && !canSupply();
+  }
+
   get #lacksMajority(): boolean {
     const { voters } = this.#leader;
     const missing = voters.filter(({ state }) => state === 'behind' || state === 'away');

@@ -91,7 +91,7 @@ export class StandbyNode {
   #hasFailed = false;
   #isClaimRefused = false;
   #hasYielded = false;
-  #leaderlessSinceMs: number | undefined;
+  #blockedSinceMs: number | undefined;
   #sentBytes = 0;
   #leadershipTransfer: LeadershipTransfer | undefined;
 
@@ -209,13 +209,19 @@ export class StandbyNode {
     return this.#leadershipTransfer !== undefined;
   }
 
+  /** See `SnapshotSupply.needsDownload`. */
+  get lacksSnapshot(): boolean {
+    return !this.isTransferringLeadership && this.#snapshots.needsDownload;
+  }
+
   /**
-   * True if a promotion finds no leader although a quorum is connected. If another process has appended
-   * entries, this one cannot be elected, and its single vote may not elect a real member either.
+   * True if a promotion cannot continue although a quorum is connected. Either it lacks a snapshot, or
+   * another process has appended entries: this one then cannot be elected, and its single vote may not
+   * elect a real member either.
    */
   get isPromotionStalled(): boolean {
     const nowMs = performance.now();
-    return nowMs - (this.#leaderlessSinceMs ?? nowMs) >= STALL_MS;
+    return nowMs - (this.#blockedSinceMs ?? nowMs) >= STALL_MS;
   }
 
   /**
@@ -329,8 +335,9 @@ export class StandbyNode {
     const nowMs = performance.now();
     const { leader } = this;
     const hasLeader = this.#leadershipTransfer?.hasLeader ?? leader.isLeading;
-    const needsLeader = !hasLeader && leader.hasEndedReplication && leader.hasQuorum;
-    this.#leaderlessSinceMs = needsLeader ? (this.#leaderlessSinceMs ?? nowMs) : undefined;
+    const isBlocked =
+      leader.hasEndedReplication && leader.hasQuorum && (!hasLeader || this.lacksSnapshot);
+    this.#blockedSinceMs = isBlocked ? (this.#blockedSinceMs ?? nowMs) : undefined;
     if (this.#leadershipTransfer !== undefined) {
       this.#send(this.#leadershipTransfer.tick(nowMs));
       this.stepped.notify();

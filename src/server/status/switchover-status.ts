@@ -5,6 +5,8 @@ export interface SwitchoverStatus {
   /** True if the cluster that is configured as the standby is now the source. */
   readonly reversed: boolean;
   readonly attempt?: SwitchoverAttempt;
+  /** Present if a switchover is unfinished, but this process is not running it. */
+  readonly pending?: true;
   /**
    * Present if the standby was promoted before a switchover had been rolled back. The old source keeps
    * its virtual members until a failback.

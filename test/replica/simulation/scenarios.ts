@@ -173,6 +173,27 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'removal-decides-quorum': async (world: World): Promise<void> => {
+    const { operator, active, current, lost } = await shrinkUnknownToOne(world);
+    // The session begins with the old list, and a restart has to choose between the two.
+    active.start();
+    await world.sleep(2_000);
+    current.start();
+    if (world.dice.chance(0.5)) active.restartOn(active.disk);
+    await waitFor(world, 'replication', () => isReplicating(active));
+    lost.start();
+    await operator.converge();
+  },
+
+  'standby-only-after-removal': async (world: World): Promise<void> => {
+    const { operator, active, current, lost } = await shrinkUnknownToOne(world);
+    current.start();
+    world.invariants.promotionRequested(world.console, world.clusters[0]);
+    assert.equal(await insist(world, STANDBY_ONLY, world.clusters[1]), 'done');
+    for (const host of [active, lost]) host.start();
+    await operator.converge();
+  },
+
   'first-leader-lost': async (world: World): Promise<void> => {
     const { operator, active } = await setUp(world, 1, 1, 3);
     const { members } = world.clusters[1];
@@ -763,6 +784,21 @@ async function failOverWithUnequalLists(
   assert(await operator.failOver(), 'the failover was refused');
   await operator.converge();
   assert(world.countOf('after failback completed') > 0, 'no failback was needed');
+}
+
+/** Removes one of four members. Only the member that has missed that is left running. */
+async function shrinkUnknownToOne(world: World) {
+  const pair = await setUp(world, 1, 1, 4);
+  const [, standby] = world.clusters;
+  const [lagging, current, lost, removed] = standby.members;
+  assert(lagging !== undefined && current !== undefined && lost !== undefined);
+  lagging.crash();
+  await new Resizer(world, standby).shrink(removed);
+  await world.sleep(200);
+  current.sync();
+  for (const host of [pair.active, current, lost]) host.crash();
+  lagging.start();
+  return { ...pair, current, lost };
 }
 
 /** With one member down, the other instance continues a frozen instance's failover, and dies. */

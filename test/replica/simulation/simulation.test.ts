@@ -48,6 +48,8 @@ const TITLES: Readonly<Record<ScenarioName, string>> = {
     'the standby is found after its only member was replaced between two polls',
   'takeover-after-growth': 'an instance that has missed an addition does not undo it by reseeding',
   'removal-known-to-one': 'a reseed keeps a removal that only one remaining member has received',
+  'removal-decides-quorum': 'a removed member does not count because a lagging one lists it',
+  'standby-only-after-removal': 'a standby-only promotion does not wait for a removed member',
   'first-leader-lost': 'a promotion is resumed if its first leader has reached one member and died',
   'takeover-on-new-disk': "an instance that cannot recognize the other's learner waits for it",
   'stream-at-old-url':
