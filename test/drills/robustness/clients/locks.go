@@ -105,10 +105,9 @@ func holdLock(h *history, locks *lockMonitor, lock string, endpoints []string) (
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), stepTimeout)
-	defer cancel()
 	mutex := concurrency.NewMutex(session, prefix+lock)
-	if err := mutex.Lock(ctx); err != nil {
+	// The client logs in again for each watch, and does not retry if a member rejects that new token.
+	if err := retry(mutex.Lock); err != nil {
 		return nil, err
 	}
 	locks.enter(lock, "the holder")
