@@ -281,7 +281,7 @@ export interface ActiveView {
   readonly sinceElectedMs: number;
   /** The name of another active instance that has a higher term. */
   readonly successor: string | undefined;
-  /** The name of an instance with a newer record, if this one's promotion finds no leader. */
+  /** The name of an instance with a newer record, if this one's promotion has stalled. */
   readonly stalledBy: string | undefined;
   readonly isSourceLost: boolean;
 }

@@ -25,13 +25,13 @@ export const PROMOTION_ERRORS = {
     appliesTo: APPLIES.always,
   },
   PROMOTE_INCONSISTENT: {
-    what: "The promotion was refused because the destination's data is incomplete.",
+    what: "The promotion was refused, or cannot continue, because the destination's data is incomplete.",
     why: "Nothing has been replicated yet, or a snapshot or large transaction is only partly written to the destination. In replica mode, the standby's members are down, lack entries, differ from the source or are out of space; the message says which.",
     action:
       "If the source is up, keep `run` running until `etcd-syncer status` shows `replicating`, then promote. If the source is lost and this was a dry run, promote without --dry-run, which first completes the write if --data-dir holds the rest. If a real promotion is refused, choose one: restore the source's latest backup to a new cluster (consistent, but without later writes), or use the destination with missing and outdated keys: stop etcd-syncer, and run `etcd-syncer promote --accept-loss --standby-only --accept-incomplete`.",
     actionIn: {
       replica:
-        'If the message names another error code, follow its advice. If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up, stop etcd-syncer and run `etcd-syncer promote --accept-loss --standby-only`. If most are lost for good, see docs/last-resorts.md.',
+        'If the message names another error code, follow its advice. If members of the standby are down, start them and repeat the command. If they are out of disk space, free some and restart etcd-syncer. If they cannot catch up or elect a leader, stop every instance and run `etcd-syncer promote --accept-loss --standby-only`. If most are lost for good, see docs/last-resorts.md.',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
