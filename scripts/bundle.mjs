@@ -26,7 +26,7 @@ export async function bundle(folder, main = join(root, 'src/cli/main.ts')) {
     entryPoints: {
       main,
       'base-process': 'src/history/record/base-process.ts',
-      'hash-passwords-process': 'src/sources/raft/hash-passwords-process.ts',
+      'hash-passwords-process': 'src/learner/node/hash-passwords-process.ts',
     },
     outdir: join(folder, 'cli'),
     bundle: true,

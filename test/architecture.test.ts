@@ -13,6 +13,7 @@ const files = readdirSync(src, { recursive: true, encoding: 'utf8' }).filter(
 const FOLDERS = [
   'base',
   'etcd',
+  'checkpoint',
   'storage',
   'apply',
   'history',
@@ -20,6 +21,10 @@ const FOLDERS = [
   'transport',
   'config',
   'server',
+  'preflight',
+  'download',
+  'learner',
+  'old-source',
   'mirror',
   'sources',
   'replica',
@@ -48,8 +53,9 @@ const REPLICA_FOLDERS = [
   '.',
 ];
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
-const LEARNER_ONLY = ['apply', 'raft', 'transport'];
-const PURE = /^(base\/model|etcd\/wire|raft|apply|mirror\/writer\/planner|replica\/core)\//;
+const LEARNER_ONLY = ['apply', 'raft', 'transport', 'learner'];
+const PURE =
+  /^(base\/model|etcd\/(wire|paging\/page-cursor)|raft|apply|mirror\/writer\/planner|replica\/core)\b/;
 /** A file with more code than this almost certainly has a second job. Comments do not count. */
 const MAX_CODE_LINES = 490;
 /** A state machine is easier to check in one piece, so these may be longer. */
@@ -87,6 +93,14 @@ test('imports point down', () => {
   expect(imports((from, to) => level(to) > level(from))).toEqual([]);
 });
 
+test('neither mode imports the other', () => {
+  const modeOf = (file: string): string | undefined =>
+    ({ mirror: 'mirror', sources: 'mirror', replica: 'replica' })[folderOf(file)];
+  const crosses = (from: string, to: string): boolean =>
+    modeOf(from) !== undefined && modeOf(to) !== undefined && modeOf(from) !== modeOf(to);
+  expect(imports(crosses)).toEqual([]);
+});
+
 test('imports point down inside replica mode', () => {
   const isReplica = (file: string): boolean => folderOf(file) === 'replica';
   const level = (file: string): number =>
@@ -113,7 +127,7 @@ test('no source imports another', () => {
 
 test("only the raft source and replica mode use the learner's folders", () => {
   const isNeutral = (file: string): boolean =>
-    /^(config|server|mirror|sources\/(?!raft))/.test(file);
+    /^(config|server|preflight|download|old-source|mirror|sources\/(?!raft))/.test(file);
   expect(imports((from, to) => isNeutral(from) && LEARNER_ONLY.includes(folderOf(to)))).toEqual([]);
 });
 

@@ -6,7 +6,7 @@ import { openSourceClient } from '../config/source-client.ts';
 import { Check, type CheckOptions } from '../mirror/check/check.ts';
 import type { Login } from '../mirror/check/logins.ts';
 import type { CheckReport } from '../mirror/check/report.ts';
-import { hasV2Keys, v2KeysSkippedError } from '../mirror/source/v2-keys.ts';
+import { hasV2Keys, v2KeysSkippedError } from '../preflight/v2-keys.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import { checkWithEnsemble } from '../sources/zookeeper/check/ensemble-check.ts';
 import type { CheckFlags } from './check-flags.ts';

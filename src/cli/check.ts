@@ -6,9 +6,9 @@ import { planRepair } from '../mirror/check/repair-plan.ts';
 import type { CheckReport } from '../mirror/check/report.ts';
 import { scopeOf } from '../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../mirror/check/snapshot-check.ts';
-import { alignEqualRevisions } from '../replica/equal-revisions.ts';
 import { openRunning } from '../server/admin-client.ts';
 import { ActiveInstance } from './active-instance.ts';
+import { alignEqualRevisions } from './check-equal-revisions.ts';
 import {
   type CheckFlags,
   checkOptionsFromFlags,

@@ -1,13 +1,13 @@
-import type { Command } from 'commander';
 import { existsSync } from 'node:fs';
+import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import { createLogger } from '../base/logger.ts';
 import { printable } from '../base/util/printable.ts';
 import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
+import { removeStoredLearner } from '../learner/membership/remove-learner.ts';
 import { isMarkedPromoted } from '../replica/records/end-markers.ts';
 import { releaseStandby } from '../replica/setup/release-standby.ts';
-import { removeStoredLearner } from '../sources/raft/remove-learner.ts';
 import { recordLeft } from '../storage/data-dir/left-learner.ts';
 import { interruptSignal, stderrLogger } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';

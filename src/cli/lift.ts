@@ -1,13 +1,13 @@
 import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { readClusterCheckpoints } from '../checkpoint/upstream.ts';
 import { contextOf } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';
 import { requireEndpoints } from '../config/required.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { readClusterCheckpoints } from '../mirror/guards/refuse-reversed.ts';
 import { compareRevisions, firstRevision, readRevisions } from '../mirror/guards/revisions.ts';
 import { learnerRecordKey } from '../mirror/ha/leader-key.ts';
 import { withoutDestination } from '../mirror/ha/learner-record.ts';

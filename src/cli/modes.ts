@@ -10,7 +10,7 @@ import {
 } from '../config/required.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { mirrorPreflight } from '../mirror/preflight/preflight.ts';
-import type { SourcePreflightOptions } from '../mirror/source/source.ts';
+import type { SourcePreflightOptions } from '../preflight/options.ts';
 import { replicaPreflight } from '../replica/preflight.ts';
 import { ReplicaMode } from '../replica/replica-mode.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';

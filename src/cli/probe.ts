@@ -1,13 +1,13 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Logger } from '../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import type { Percentiles } from '../base/util/percentiles.ts';
 import { contextOf } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 import { requireClientPorts } from '../config/required.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import { parseDuration } from '../config/values.ts';
-import type { Percentiles } from '../mirror/check/percentiles.ts';
 import { type ProbeReport, runProbe } from '../mirror/check/probe.ts';
 import { ProbedEtcd, type ProbedSource } from '../mirror/check/probed-source.ts';
 import { openEnsembleAccess } from '../sources/zookeeper/check/ensemble-access.ts';

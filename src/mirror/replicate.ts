@@ -3,6 +3,7 @@ import { toSyncerError } from '../base/errors/errors.ts';
 import type { RunContext } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { findClusterId } from '../server/find-cluster-id.ts';
 import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
 import { ScheduledCheck } from './check/scheduled-check.ts';
 import { markDiverged } from './guards/mark-diverged.ts';
@@ -12,7 +13,6 @@ import { Pipeline } from './pipeline/pipeline.ts';
 import type { Promoter } from './promote/promoter.ts';
 import type { MirrorPromotion } from './promote/promotion.ts';
 import type { ActivePeriod, OpenedSource, SourceDriver, SourceSession } from './source/driver.ts';
-import { findClusterId } from './source/find-cluster-id.ts';
 import type { Source } from './source/source.ts';
 import { refusePromoted, validateHistory } from './writer/validate-checkpoint.ts';
 

@@ -3,10 +3,10 @@ import { isAboutSource } from '../base/errors/error-codes.ts';
 import { errorText, type SyncerError } from '../base/errors/errors.ts';
 import { backoffMs } from '../base/util/backoff.ts';
 import { withTimeout } from '../base/util/pause.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { State } from '../storage/state/state.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
-import type { Checkpoint } from './writer/types.ts';
 
 /** Exponential back-off between attempts, similar to a supervisor's. */
 const BACKOFF = { firstMs: 10_000, maxMs: 300_000 };

@@ -1,23 +1,23 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import { collectFindings, type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
 import type { Member } from '../base/model/changes.ts';
+import type { SourceIdentity } from '../base/model/source-identity.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { formatBytes } from '../base/util/units.ts';
 import { peerFilesOf, standbyFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { standbyAdvertiseUrls } from '../config/own-urls.ts';
-import { checkServerCertificates } from '../mirror/preflight/certificate-expiry.ts';
-import { checkMembers } from '../mirror/preflight/members.ts';
-import { hostPreflight } from '../mirror/preflight/preflight.ts';
-import type { SourcePreflightOptions } from '../mirror/source/source.ts';
-import { assumedQuota } from '../mirror/source/transfer-limit.ts';
-import type { SourceIdentity } from '../mirror/writer/refuse-source.ts';
+import { assumedQuota } from '../download/transfer-limit.ts';
+import { openSource, type SourceAccess } from '../learner/membership/source-access.ts';
+import { checkInbound } from '../learner/preflight/inbound.ts';
+import { raftPreflight } from '../learner/preflight/preflight.ts';
+import { describeSource } from '../learner/preflight/source.ts';
+import { checkServerCertificates } from '../preflight/certificate-expiry.ts';
+import { hostPreflight } from '../preflight/host.ts';
+import { checkMembers } from '../preflight/members.ts';
+import type { SourcePreflightOptions } from '../preflight/options.ts';
 import { serversOfStandby } from '../server/status/certificate-watch.ts';
-import { checkInbound } from '../sources/raft/preflight/inbound.ts';
-import { describeSource } from '../sources/raft/preflight/source.ts';
-import { raftSource } from '../sources/raft/source.ts';
-import { openSource, type SourceAccess } from '../sources/raft/source-access.ts';
 import { fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
 import { hasPublished } from './cluster/attributes.ts';
@@ -73,7 +73,7 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   }
   const known = await readKnownClusters(given.config);
   const options = { ...given, config: directedConfig(given.config, record, () => known) };
-  const identity = yield* raftSource.preflight(options);
+  const identity = yield* raftPreflight(options);
   // If `run` is resuming a promotion, skip the standby checks, since some virtual members may have
   // been removed already.
   const isPromoting =

@@ -1,5 +1,5 @@
 import type { Config } from '../config/options.ts';
-import { OldSourceMonitor } from '../mirror/old-source/monitor.ts';
+import { OldSourceMonitor } from '../old-source/monitor.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ERROR_CODES, isAboutSource } from '../../src/base/errors/error-codes.ts';
 import type { Configuration } from '../../src/base/model/configuration.ts';
-import { isFatal } from '../../src/sources/raft/ha/feed-client.ts';
+import { isFatal } from '../../src/learner/ha/passive-errors.ts';
 
 const src = join(import.meta.dirname, '../../src');
 

@@ -3,7 +3,7 @@ import { createLogger } from '../../src/base/logger.ts';
 import { openDestinationClient } from '../../src/config/destination-client.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { openSourceClient } from '../../src/config/source-client.ts';
-import { openSource } from '../../src/sources/raft/source-access.ts';
+import { openSource } from '../../src/learner/membership/source-access.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { useFakeClock } from '../kit/clock.ts';
 

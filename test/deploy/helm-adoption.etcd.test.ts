@@ -6,7 +6,7 @@ import { longTest } from '../kit/long.ts';
 import { freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
-import { headerOf, OrdinaryPair } from '../replica/ordinary-pair.ts';
+import { headerOf, OrdinaryPair } from '../replica/kit/ordinary-pair.ts';
 import { HELM, render, temporaryFolder } from './helm.ts';
 import { podOf } from './helm-pod.ts';
 

@@ -1,7 +1,7 @@
 import { type ByteString, utf8ToByteString } from '../../src/base/model/bytes.ts';
+import { checkpointKey } from '../../src/checkpoint/checkpoint.ts';
 import { txnLimits } from '../../src/config/txn-limits.ts';
 import { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
-import { checkpointKey } from '../../src/mirror/writer/checkpoint.ts';
 import { encodeTxn } from '../../src/mirror/writer/planner/encode.ts';
 import type { KeyOp } from '../../src/mirror/writer/planner/key-op.ts';
 import { EtcdCluster } from '../kit/cluster.ts';

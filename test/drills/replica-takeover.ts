@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { until } from '../kit/until.ts';
-import { HaInstances } from '../replica/ha-instances.ts';
+import { HaInstances } from '../replica/kit/ha-instances.ts';
 import { type Drill, type Findings, spread } from './findings.ts';
 
 const SIZE = 3;

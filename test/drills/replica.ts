@@ -1,6 +1,6 @@
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
-import { runHostile } from '../replica/hostile-run.ts';
-import { runFailover, runSwitchover } from '../replica/promotion-runs.ts';
+import { runHostile } from '../replica/kit/hostile-run.ts';
+import { runFailover, runSwitchover } from '../replica/kit/promotion-runs.ts';
 import { type Drill, type DrillOptions, releaseFor, spread } from './findings.ts';
 import { KubernetesProgram, missingKubernetesTools } from './kubernetes-clients.ts';
 

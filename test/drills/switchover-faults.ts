@@ -1,7 +1,7 @@
-import type { Step } from '../replica/switchover-fixture.ts';
-import { runKill, type Victim } from '../replica/switchover-kills.ts';
-import { runRecovery } from '../replica/switchover-recovery.ts';
-import { runTakeover } from '../replica/switchover-takeover.ts';
+import type { Step } from '../replica/switchover/fixture.ts';
+import { runKill, type Victim } from '../replica/switchover/kills.ts';
+import { runRecovery } from '../replica/switchover/recovery.ts';
+import { runTakeover } from '../replica/switchover/takeover.ts';
 import type { Drill, DrillOptions, Findings } from './findings.ts';
 
 const SIZE = 3;

@@ -4,7 +4,7 @@ import { binariesFor } from '../kit/binaries.ts';
 import { forEachKey } from '../kit/bulk.ts';
 import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';
 import { Pair } from '../kit/pair.ts';
-import { headerOf, OrdinaryPair } from '../replica/ordinary-pair.ts';
+import { headerOf, OrdinaryPair } from '../replica/kit/ordinary-pair.ts';
 import { fail, listed, succeed, untilRecorded, write } from './commands.ts';
 
 const programs = await binariesFor('3.6');

@@ -4,7 +4,7 @@ import { availableReleases } from '../kit/binaries.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { until } from '../kit/until.ts';
-import { runHostile } from './hostile-run.ts';
+import { runHostile } from './kit/hostile-run.ts';
 
 const releases = (await releasesForLongSuites()).filter(({ line }) => line !== '3.4');
 /** A release that does not check permissions inside nested transactions. */

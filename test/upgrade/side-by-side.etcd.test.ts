@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { switchOver, untilAllEqual } from '../kit/switchover.ts';
-import { HaInstances } from '../replica/ha-instances.ts';
-import { ClientsOnBothSides } from '../replica/switchover-clients.ts';
-import { untilRoles } from '../replica/switchover-fixture.ts';
+import { HaInstances } from '../replica/kit/ha-instances.ts';
+import { ClientsOnBothSides } from '../replica/switchover/clients.ts';
+import { untilRoles } from '../replica/switchover/fixture.ts';
 
 /* During a rolling upgrade, this build and the previous release serve one pair under --ha. */
 

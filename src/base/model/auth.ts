@@ -25,3 +25,13 @@ export const ROOT = 'root' as ByteString;
 export function isAdmin(user: User): boolean {
   return user.roles.includes(ROOT);
 }
+
+/**
+ * A change to users or roles that could not be replicated, in its stored form; see held-auth.ts.
+ */
+export interface HeldItem {
+  readonly code: 'AUTH_HELD' | 'AUTH_PASSWORD_UNKNOWN';
+  readonly what: string;
+  readonly subject: string;
+  readonly since: string;
+}

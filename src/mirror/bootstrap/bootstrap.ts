@@ -4,10 +4,14 @@ import { Metrics } from '../../base/metrics.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { configurationOf } from '../../base/model/configuration.ts';
 import type { Position } from '../../base/model/position.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
+import { clusterIdOfSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { httpOptionsOf } from '../../server/admin-client.ts';
+import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { healthRoutes } from '../../server/http/health-routes.ts';
 import { HttpServer } from '../../server/http/server.ts';
 import { buildStatus, withConfiguration } from '../../server/status/build-status.ts';
@@ -20,15 +24,11 @@ import { readCheckpointEarly } from '../guards/read-checkpoint.ts';
 import { refuseReversed } from '../guards/refuse-reversed.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
-import type { IdentifySource } from '../source/source.ts';
-import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
 import { keepsForeign, neededSeeding } from '../writer/seeding/on-nonempty.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import { validateCheckpoint } from '../writer/validate-checkpoint.ts';
 import type { SeedingPreview } from './seeding-preview.ts';
 import { previewSeeding } from './seeding-preview.ts';
-import { clusterIdOfSnapshot, verifySnapshotFile } from './verified-snapshot.ts';
 
 /*
  * Seeds a destination from a snapshot file, without replicating. Seeding compares the destination

@@ -3,10 +3,21 @@ import bcrypt from 'bcryptjs';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { checkpointKey, encodeCheckpoint, filterHash } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { loadLogin } from '../../config/load.ts';
 import { openSourceClient } from '../../config/source-client.ts';
+import { DatabaseSizes } from '../../download/database-sizes.ts';
+import { saveSnapshot } from '../../download/save-snapshot.ts';
+import {
+  clusterIdOfSnapshot,
+  stageSnapshot,
+  type VerifiedSnapshot,
+  verifySnapshotFile,
+} from '../../download/verified-snapshot.ts';
+import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import { requireCreatable, writeNewFile } from '../../storage/snapshot/new-file.ts';
@@ -15,22 +26,11 @@ import { appendTrailer } from '../../storage/snapshot/trailer.ts';
 import { firstRevision } from '../guards/revisions.ts';
 import { newWriterName } from '../guards/roll-call.ts';
 import { BootstrapProgress } from '../pipeline/bootstrap-progress.ts';
-import { DatabaseSizes } from '../source/database-sizes.ts';
-import { saveSnapshot } from '../source/save-snapshot.ts';
-import type { IdentifySource } from '../source/source.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
-import { checkpointKey, encodeCheckpoint, filterHash } from '../writer/checkpoint.ts';
 import { destinationTtl } from '../writer/leases/lease-keeper.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import { type StandbyAuth, standbyAuth } from './standby-auth.ts';
 import { type StandbyContents, writeStandby } from './standby-file.ts';
-import {
-  clusterIdOfSnapshot,
-  stageSnapshot,
-  type VerifiedSnapshot,
-  verifySnapshotFile,
-} from './verified-snapshot.ts';
 
 /** The default of etcd's --bcrypt-cost. */
 const BCRYPT_COST = 10;

@@ -7,12 +7,12 @@ import { retry } from '../../base/util/retry.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { visibleLeaseIds } from '../../etcd/client/leases.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
+import { targetPages } from '../../etcd/paging/key-pages.ts';
 import { authDifference } from '../writer/auth/auth-difference.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
-import { targetPages } from '../writer/paging/key-pages.ts';
-import { statePages } from '../writer/paging/state-pages.ts';
 import { difference } from '../writer/planner/difference.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
+import { statePages } from '../writer/state-pages.ts';
 
 const NO_KEY = '' as ByteString;
 

@@ -3,12 +3,16 @@ import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import {
+  checkpointKey,
+  type FoundCheckpoint,
+  readCheckpoint,
+} from '../../checkpoint/checkpoint.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { type ResponseHeader, readHeader } from '../../etcd/client/header.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
-import { checkpointKey, type FoundCheckpoint, readCheckpoint } from '../writer/checkpoint.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { type Ownership, ownershipOf } from '../writer/ownership.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';

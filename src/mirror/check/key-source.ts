@@ -3,7 +3,7 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import type { KeyPage } from '../writer/planner/page-cursor.ts';
+import type { KeyPage } from '../../etcd/paging/page-cursor.ts';
 import type { Pace } from './pace.ts';
 import { pagesAt } from './pages.ts';
 import type { RetryBudget } from './retry-budget.ts';

@@ -4,13 +4,13 @@ import { collectFindings, type Finding } from '../../base/errors/finding.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { requireListenerCertificates, requireMirrorOptions } from '../../config/required.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { checkDisk, checkSaveSpace } from '../../preflight/host.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import {
   checkDestinationHealth,
   checkDestinationRevision,
   checkRequestLimits,
 } from '../preflight/destination.ts';
-import { checkDisk, checkSaveSpace } from '../preflight/local.ts';
 import type { SourcePreflight } from '../source/source.ts';
 import type { Pair } from './pair.ts';
 

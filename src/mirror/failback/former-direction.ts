@@ -2,17 +2,14 @@ import { rm } from 'node:fs/promises';
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
+import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { emptyDataDir, FormerState } from '../../storage/data-dir/former-state.ts';
-import {
-  type ClusterCheckpoints,
-  isFailback,
-  readClusterCheckpoints,
-} from '../guards/refuse-reversed.ts';
+import { isFailback } from '../guards/refuse-reversed.ts';
 
 const LIMITS = { deadlineMs: 2_000 };
 

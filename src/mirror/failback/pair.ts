@@ -1,9 +1,9 @@
+import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import { type ClusterCheckpoints, readClusterCheckpoints } from '../guards/refuse-reversed.ts';
 import { findReversal } from './plan.ts';
 import { reverseContext } from './reverse-options.ts';
 

@@ -1,9 +1,9 @@
+import { filterHash } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { isActive } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
-import type { ClusterCheckpoints } from '../guards/refuse-reversed.ts';
-import { isActive } from '../guards/upstream.ts';
-import { filterHash } from '../writer/checkpoint.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import { fullComparisonMark, isWholeCopy } from '../writer/validate-checkpoint.ts';
 import { reverseOptions } from './reverse-options.ts';
 

@@ -3,16 +3,16 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
-import type { Checkpoint } from '../writer/types.ts';
 
 const DEADLINE_MS = 2_000;
 /**

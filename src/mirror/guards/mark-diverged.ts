@@ -1,9 +1,9 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
+import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpoint/checkpoint.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
-import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../writer/checkpoint.ts';
 import { validateHistory } from '../writer/validate-checkpoint.ts';
 
 /** How long to retry while the destination is unreachable or the checkpoint keeps changing. */

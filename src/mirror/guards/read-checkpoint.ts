@@ -1,10 +1,10 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
-import type { Checkpoint } from '../writer/types.ts';
 
 /** A timeout is harmless: the checkpoint is validated again before anything is written. */
 const DEADLINE_MS = 2_000;

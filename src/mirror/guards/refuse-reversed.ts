@@ -1,14 +1,14 @@
 import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { utf8ToByteString } from '../../base/model/bytes.ts';
+import {
+  type ClusterCheckpoints,
+  findLoop,
+  pairReversedError,
+  readClusterCheckpoints,
+} from '../../checkpoint/upstream.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toId, toNumber } from '../../etcd/client/int64.ts';
-import { keysUnder } from '../../etcd/client/prefix.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import type { Checkpoint } from '../writer/types.ts';
-import { checkpointsAmong, findLoop, pairReversedError } from './upstream.ts';
 
 /*
  * Refuses to start if writes to the destination would be replicated back to the source. Every
@@ -19,29 +19,6 @@ import { checkpointsAmong, findLoop, pairReversedError } from './upstream.ts';
 
 /** Per endpoint, so that a member that is down does not hold up the start. */
 const DEADLINE_MS = 2_000;
-
-/** The checkpoints in a cluster. They show which sources are replicated into it. */
-export interface ClusterCheckpoints {
-  /** ID of the cluster that responded. */
-  readonly clusterId: bigint;
-  /** That cluster's revision. */
-  readonly revision: number;
-  readonly checkpoints: readonly Checkpoint[];
-}
-
-/** Reads all checkpoints under a prefix, linearizably. */
-export async function readClusterCheckpoints(
-  client: Pick<EtcdClient, 'range'>,
-  checkpointPrefix: string,
-): Promise<ClusterCheckpoints> {
-  const prefix = utf8ToByteString(checkpointPrefix);
-  const { header, kvs } = await client.range(keysUnder(prefix));
-  return {
-    clusterId: toId(header?.cluster_id),
-    revision: toNumber(header?.revision),
-    checkpoints: checkpointsAmong(kvs ?? [], prefix),
-  };
-}
 
 /**
  * True if the destination was promoted from this source. Replication in the opposite direction is

@@ -2,10 +2,10 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { SourceKind } from '../../base/model/position.ts';
 import { formatCount } from '../../base/util/units.ts';
+import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { RevisionState } from '../../server/status/status.ts';
-import { readClusterCheckpoints } from './refuse-reversed.ts';
 
 /*
  * In mirror mode the destination numbers its revisions independently of the source. A client that

@@ -4,12 +4,12 @@ import { toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
+import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
-import { checkpointKey } from '../writer/checkpoint.ts';
 
 /*
  * The roll call finds running instances through the destination alone. The caller puts an empty,

@@ -7,8 +7,13 @@ import {
 } from '../../base/model/bytes.ts';
 import type { Change, StateReader } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
-import { tryDecodeCheckpoint } from '../writer/checkpoint.ts';
-import { checkpointsAmong, findLoop, pairReversedError, upstreamOf } from './upstream.ts';
+import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import {
+  checkpointsAmong,
+  findLoop,
+  pairReversedError,
+  upstreamOf,
+} from '../../checkpoint/upstream.ts';
 
 const CHECK_INTERVAL_MS = 1_000;
 /**

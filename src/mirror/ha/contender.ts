@@ -5,6 +5,8 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Config } from '../../config/options.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -15,8 +17,6 @@ import {
   type Role,
   type TakeoverBlocker,
 } from '../../server/status/ha-status.ts';
-import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import { refusePromoted, validateHistory } from '../writer/validate-checkpoint.ts';
 import type { Follower } from './follower.ts';
 import {

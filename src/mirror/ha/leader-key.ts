@@ -2,11 +2,11 @@ import { z } from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { decodeJson } from '../../base/util/stored-json.ts';
+import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeCreateCompare, writePutOp, writeValueCompare } from '../../etcd/wire/txn-encode.ts';
-import { checkpointKey } from '../writer/checkpoint.ts';
 
 /*
  * The keys at the destination through which etcd-syncer instances elect the active one under --ha.

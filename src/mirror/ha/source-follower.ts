@@ -4,6 +4,8 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
+import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { PassiveStatus } from '../../server/status/ha-status.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../storage/state/state.ts';
@@ -11,8 +13,6 @@ import { replayEntry } from '../pipeline/replay-entry.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import type { BufferedSource } from '../source/buffered-source.ts';
 import type { SourceStream } from '../source/stream.ts';
-import { readCheckpoint } from '../writer/checkpoint.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import { convertCheckpoint } from '../writer/validate-checkpoint.ts';
 import type { Follower } from './follower.ts';
 

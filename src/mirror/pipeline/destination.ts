@@ -1,6 +1,7 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
@@ -9,7 +10,6 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { newWriterName } from '../guards/roll-call.ts';
 import { AuthWriter } from '../writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
-import { checkpointKey } from '../writer/checkpoint.ts';
 import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import type { DestinationParts } from '../writer/parts.ts';
 import { DestinationWriter, type WriterOptions } from '../writer/writer.ts';

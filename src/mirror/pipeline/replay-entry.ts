@@ -1,10 +1,10 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Change } from '../../base/model/changes.ts';
 import type { SourceEntry } from '../../base/model/position.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { entryId } from '../../etcd/wire/entry-id.ts';
 import type { State } from '../../storage/state/state.ts';
 import type { SourceEntries } from '../source/stream.ts';
-import type { Checkpoint } from '../writer/types.ts';
 
 /**
  * Updates only the state, for an entry that the destination already has, and returns its changes.

@@ -3,7 +3,16 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type Finding, failed, notice, ok, unknown, warning } from '../../base/errors/finding.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { formatBytes, formatCount } from '../../base/util/units.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import {
+  type ClusterCheckpoints,
+  findLoop,
+  isActive,
+  pairReversedError,
+  readClusterCheckpoints,
+} from '../../checkpoint/upstream.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
@@ -11,16 +20,10 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { faultIn, statusIfAllowed } from '../guards/destination-health.ts';
-import {
-  type ClusterCheckpoints,
-  isFailback,
-  readClusterCheckpoints,
-} from '../guards/refuse-reversed.ts';
+import { isFailback } from '../guards/refuse-reversed.ts';
 import { compareRevisions, readRevisions } from '../guards/revisions.ts';
-import { findLoop, isActive, pairReversedError } from '../guards/upstream.ts';
-import { checkpointKey, readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
-import { refuseSource, type SourceIdentity } from '../writer/refuse-source.ts';
+import { refuseSource } from '../writer/refuse-source.ts';
 import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
 import { type Limit, maxRequestBytes, maxTxnOps } from './limits.ts';

@@ -1,16 +1,19 @@
 import { collectFindings, type Finding, ok, unknown } from '../../base/errors/finding.ts';
+import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { tlsFilesOf } from '../../config/load.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
+import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
+import { hostPreflight } from '../../preflight/host.ts';
+import { checkMembers } from '../../preflight/members.ts';
+import type { SourcePreflightOptions } from '../../preflight/options.ts';
 import { serversOfDestination } from '../../server/status/certificate-watch.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import type { Source, SourcePreflightOptions } from '../source/source.ts';
+import type { Source } from '../source/source.ts';
 import { checkPrefixes } from '../source/unmatched-prefixes.ts';
-import type { SourceIdentity } from '../writer/refuse-source.ts';
-import { checkLocalCertificates, checkServerCertificates } from './certificate-expiry.ts';
 import {
   checkDestinationContents,
   checkDestinationHealth,
@@ -19,24 +22,12 @@ import {
   checkOtherSyncers,
   checkRequestLimits,
 } from './destination.ts';
-import { checkDisk, checkHttpPort, checkRemoteAdmin } from './local.ts';
-import { checkMembers } from './members.ts';
 
 /*
  * Preflight checks change nothing in either cluster, and yield each finding as soon as it is known.
  * They throw only CONFIG_FILE, CONFIG_INVALID and TLS_FILES. The checks for a particular source are
  * in that source's folder.
  */
-
-/** Checks this host, in any mode. */
-export async function* hostPreflight(options: SourcePreflightOptions): AsyncGenerator<Finding> {
-  const { config } = options;
-  yield* await collectFindings('disk', () => checkDisk(config));
-  yield* checkRemoteAdmin(config);
-  // Only the `preflight` command tests the port, because `run` already holds it.
-  if (options.isStandalone) yield* await collectFindings('http port', () => checkHttpPort(config));
-  yield* await collectFindings('our certificates', () => checkLocalCertificates(config));
-}
 
 export async function* mirrorPreflight(
   options: SourcePreflightOptions,

@@ -1,6 +1,7 @@
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import { ApplyLoop } from '../pipeline/apply-loop.ts';
@@ -8,7 +9,6 @@ import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import type { OfflineSource, OfflineSourceOptions, OpenOfflineSource } from '../source/source.ts';
 import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 
 interface OfflineOptions extends OfflineSourceOptions {

@@ -1,10 +1,10 @@
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import { KeyFilter } from '../../base/model/key-filter.ts';
+import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
-import { tryDecodeCheckpoint } from '../writer/checkpoint.ts';
 
 /** Bounds the search for checkpoints, in case they are stored next to application data. */
 const MAX_KEYS = 10_000;

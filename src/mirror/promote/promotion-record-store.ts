@@ -1,8 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint, Promoted } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../writer/checkpoint.ts';
-import type { Checkpoint, Promoted } from '../writer/types.ts';
 
 export type PromotedCheckpoint = Checkpoint & { readonly promoted: Promoted };
 

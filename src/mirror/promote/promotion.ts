@@ -1,6 +1,7 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -20,7 +21,6 @@ import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { RetireResult } from '../source/stream.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import { retryHeldAuth } from './held-auth.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';

@@ -3,6 +3,7 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
+import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -13,7 +14,6 @@ import type {
   PromotionVerdict,
 } from '../../server/promotion/types.ts';
 import { requireWritable } from '../guards/destination-health.ts';
-import { readCheckpoint } from '../writer/checkpoint.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
 import { findLockKeys } from './lock-keys.ts';

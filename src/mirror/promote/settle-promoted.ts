@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/logger.ts';
+import type { Promoted } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { revokeLease } from '../../etcd/client/leases.ts';
-import type { Promoted } from '../writer/types.ts';
 import type { PromotedCheckpoint, PromotionRecordStore } from './promotion-record-store.ts';
 import { keepThroughGrace, type SettleOptions, settleLeases } from './settle-leases.ts';
 import { witnessGrantedAtMs } from './witness.ts';

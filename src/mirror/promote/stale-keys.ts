@@ -4,9 +4,9 @@ import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { keyPages } from '../../etcd/paging/key-pages.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeTouchOp } from '../../etcd/wire/txn-encode.ts';
-import { keyPages } from '../writer/paging/key-pages.ts';
 
 const IN_FLIGHT = 16;
 /**

@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { ExistingCheckpoint } from '../writer/checkpoint.ts';
-import type { Checkpoint, SeedingMark } from '../writer/types.ts';
+import type { ExistingCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint, SeedingMark } from '../../checkpoint/types.ts';
 import { fullComparisonMark, refusePromoted } from '../writer/validate-checkpoint.ts';
 
 /*

@@ -2,16 +2,6 @@ import { randomBytes } from 'node:crypto';
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, utf8ToByteString } from '../../base/model/bytes.ts';
-import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
-import { keyFilterOf } from '../../config/key-filter.ts';
-import type { Config } from '../../config/options.ts';
-import { openSourceClient } from '../../config/source-client.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toNumber } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import { readDivergence } from '../../storage/data-dir/divergence.ts';
-import type { IdentifySource } from '../source/source.ts';
 import {
   checkpointKey,
   type ExistingCheckpoint,
@@ -20,10 +10,20 @@ import {
   readCheckpoints,
   replaceCheckpoints,
   tryDecodeCheckpoint,
-} from '../writer/checkpoint.ts';
+} from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Context } from '../../config/context.ts';
+import { openDestinationClient } from '../../config/destination-client.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import type { IdentifySource } from '../../server/find-cluster-id.ts';
+import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
 import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import { planResync, type ResyncPlan } from './plan-resync.ts';
 
 /**

@@ -1,9 +1,9 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { Contender, ContenderPeriod, PassiveRole } from '../ha/contender.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import type { SourceConsumer, SourceStream } from './stream.ts';
 
 /**

@@ -1,11 +1,11 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Route } from '../../server/http/routes.ts';
 import { runThenClose } from '../../storage/data-dir/storage.ts';
 import type { PassiveRole } from '../ha/contender.ts';
 import { SourceFollower } from '../ha/source-follower.ts';
-import { checkpointKey } from '../writer/checkpoint.ts';
 import { BufferedSource, type OpenConnection } from './buffered-source.ts';
 import type { ActivePeriod, HaElection, SourceDriver, SourceSession } from './driver.ts';
 

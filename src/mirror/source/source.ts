@@ -1,12 +1,14 @@
 import type { Finding } from '../../base/errors/finding.ts';
+import type { SourceIdentity } from '../../base/model/source-identity.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { SourcePreflightOptions } from '../../preflight/options.ts';
+import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { CheckOptions } from '../check/check.ts';
 import type { CheckReport } from '../check/report.ts';
-import type { SourceIdentity } from '../writer/refuse-source.ts';
-import type { Checkpoint } from '../writer/types.ts';
 import type { SourceDriver } from './driver.ts';
 import type { ReplicationEnd, RetireResult, SourceEntries } from './stream.ts';
 
@@ -73,15 +75,6 @@ export interface OfflineSource {
 
 export type OpenOfflineSource = (options: OfflineSourceOptions) => Promise<OfflineSource>;
 
-export interface SourcePreflightOptions extends Context {
-  readonly signal: AbortSignal;
-  /**
-   * True for the `preflight` command. False for the checks at the start of `run`, which skip
-   * binding the configured ports and matching the prefixes, because `run` does both itself.
-   */
-  readonly isStandalone: boolean;
-}
-
 /**
  * Returns true if a server of the source responds at the configured addresses. Throws if a password
  * or TLS file is unusable.
@@ -97,14 +90,3 @@ export type IsAnswering = (
 export type SourcePreflight = (
   options: SourcePreflightOptions,
 ) => AsyncGenerator<Finding, SourceIdentity | undefined>;
-
-/**
- * Identifies the source at the configured addresses. Throws a connection error, or CONFIG_INVALID.
- */
-export type IdentifySource = (context: Context) => Promise<IdentifiedSource>;
-
-export interface IdentifiedSource {
-  readonly clusterId: bigint;
-  /** Empty if the source does not list its members. */
-  readonly memberIds: readonly bigint[];
-}

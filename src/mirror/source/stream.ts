@@ -1,9 +1,9 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
-import type { CounterName } from '../../base/metrics.ts';
+import type { HeldItem } from '../../base/model/auth.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { Position, SourceEntry, SourceKind } from '../../base/model/position.ts';
-import type { SourceSections, SourceStatus } from '../../server/status/source-status.ts';
-import type { Checkpoint, HeldItem } from '../writer/types.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { SourceProgress, SourceStats } from '../../server/status/source-stats.ts';
 
 /* The interface through which mirror mode reads an open source. */
 
@@ -27,21 +27,6 @@ export interface SourceEntries<S extends SourceEntry = SourceEntry> {
   outOfBandChanges?(): Applied | undefined;
   /** Called for an entry that changes only data that is never replicated: etcd's v2 store. */
   skipped?(): void;
-}
-
-/** The position that the source itself reports, which may be ahead of what has arrived. */
-export interface SourceProgress {
-  /** Last index that the source has reported as committed, or 0 before its first report. */
-  readonly index: number;
-  /** True if entries that were committed at the previous report have still not arrived. */
-  readonly isMissing: boolean;
-  /**
-   * Milliseconds since the local data last had everything that the source had committed. Undefined
-   * if it never has.
-   */
-  readonly msSinceCaughtUp: number | undefined;
-  /** The source's recent peak commit rate, in entries per second. */
-  readonly rate: number;
 }
 
 /** The events that a source emits while it is followed. */
@@ -71,15 +56,6 @@ export interface SourceConsumer extends SourceEvents {
   readonly isCaughtUp: () => boolean;
   /** The changes to users and roles that could not be replicated. */
   readonly held: () => readonly HeldItem[];
-}
-
-/** The entries that are stored locally, waiting for the destination. */
-export interface Backlog {
-  /** Last index that is stored on the local disk. */
-  readonly durableIndex: number;
-  readonly sizeBytes: number;
-  /** Returns the size of the entries after an index. */
-  bytesAfter(index: number): number;
 }
 
 /** The progress of a snapshot that is being read from the source. */
@@ -138,21 +114,6 @@ export interface SourceContact {
 export interface IncomingSnapshot {
   readonly progress?: SnapshotReadProgress | undefined;
   readonly bytes?: number;
-}
-
-/** Figures for the status and the metrics. */
-export interface SourceStats {
-  /** Last index received. */
-  readonly received: number;
-  readonly receivedBytes: number;
-  readonly backlog: Backlog;
-  /** True while the source is not read because the backlog has reached its size limit. */
-  readonly isBacklogFull: boolean;
-  readonly status: SourceStatus;
-  /** The sections of /status that only this kind of source has. */
-  readonly sections: SourceSections;
-  /** Counters of this kind of source, as totals since the start. */
-  readonly totals: readonly (readonly [CounterName, number])[];
 }
 
 /** An open source. */

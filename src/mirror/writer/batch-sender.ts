@@ -1,11 +1,11 @@
 import { yieldTurn } from '../../base/util/yield-turn.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { entryId } from '../../etcd/wire/entry-id.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { LeaseRecovery } from './leases/lease-recovery.ts';
 import { splitOversize } from './oversize.ts';
 import type { DestinationParts } from './parts.ts';
 import { type Batch, hasEffects, type OversizeEntry } from './planner/batch.ts';
-import type { Checkpoint } from './types.ts';
 
 /**
  * Even if entries change nothing at the destination, the checkpoint is advanced after this many of

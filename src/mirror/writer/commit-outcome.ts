@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Checkpoint } from './types.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { checkpointRollbackError, validateHistory } from './validate-checkpoint.ts';
 
 /*

@@ -2,6 +2,8 @@ import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { type RetryOptions, retry } from '../../base/util/retry.ts';
+import { encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -9,13 +11,11 @@ import type { Fence } from '../../etcd/client/write-gate.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import { writeDeleteOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
-import { encodeCheckpoint, readCheckpoint } from './checkpoint.ts';
 import { countCommitted } from './commit-outcome.ts';
 import type { DestinationParts } from './parts.ts';
 import { encodeTxn } from './planner/encode.ts';
 import type { KeyOp, TxnOp } from './planner/key-op.ts';
 import { refuseSource } from './refuse-source.ts';
-import type { Checkpoint } from './types.ts';
 import {
   convertCheckpoint,
   fullComparisonMark,

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthState, StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import type { Checkpoint } from './types.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 
 /*
  * Decides what replication may delete at the destination. Data is "foreign" if it does not belong

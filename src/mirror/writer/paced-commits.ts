@@ -1,8 +1,8 @@
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { KeyOp } from './planner/key-op.ts';
 import { Pacing } from './planner/pacing.ts';
-import type { Checkpoint } from './types.ts';
 
 /**
  * Receives a batch's result (`there` means committed) and its duration in milliseconds, before

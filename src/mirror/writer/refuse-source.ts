@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
@@ -8,18 +9,6 @@ import { leaseTimes } from '../../etcd/client/leases.ts';
  * interrupted.
  */
 const TEST_LEASE_TTL_SECONDS = 10;
-
-/** The facts about the source that distinguish it from the destination. */
-export interface SourceIdentity {
-  readonly clusterId: bigint;
-  /** The member ID of etcd-syncer's learner in the source, if it has one. */
-  readonly learnerId?: bigint | undefined;
-  /**
-   * True during a promotion without the source. Nothing is read from it then, so no write can loop
-   * back.
-   */
-  readonly isGone?: boolean;
-}
 
 /**
  * Throws SAME_CLUSTER if the destination is the source. Every write would otherwise be replicated

@@ -2,21 +2,21 @@ import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { leaseKeys, leaseTimes } from '../../etcd/client/leases.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
+import type { KeyContent } from '../../etcd/paging/page-cursor.ts';
 import { authDifference } from './auth/auth-difference.ts';
 import { isUtf8Name } from './auth/auth-subject.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './leases/lease-recovery.ts';
 import { LeaseScope } from './leases/lease-scope.ts';
 import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from './ownership.ts';
-import { liveLeases } from './paging/state-pages.ts';
 import type { DestinationParts } from './parts.ts';
 import { type KeyOp, OpBuffer, opOf, splitOps } from './planner/key-op.ts';
-import type { KeyContent } from './planner/page-cursor.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
-import type { Checkpoint } from './types.ts';
+import { liveLeases } from './state-pages.ts';
 
 /** Number of keys read at once. Their values are in memory together. */
 const READS_IN_FLIGHT = 16;

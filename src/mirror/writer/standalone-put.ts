@@ -6,13 +6,13 @@ import {
   fromByteString,
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { revokeLease } from '../../etcd/client/leases.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import type { KeyOp, TxnOp } from './planner/key-op.ts';
-import type { Checkpoint } from './types.ts';
 
 /** One-byte lease IDs keep the request as small as possible. */
 const MAX_SMALL_ID = 127;

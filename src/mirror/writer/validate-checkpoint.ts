@@ -1,8 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
-import type { SourceIdentity } from './refuse-source.ts';
-import type { Checkpoint, SeedingMark } from './types.ts';
+import type { SourceIdentity } from '../../base/model/source-identity.ts';
+import type { Checkpoint, SeedingMark } from '../../checkpoint/types.ts';
 
 /*
  * Decides whether replication may continue from the checkpoint. It is compared with the state. The

@@ -1,6 +1,7 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
+import type { Checkpoint, Promoted } from '../../checkpoint/types.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
 import { BatchScheduler } from './batch-scheduler.ts';
 import { BatchSender } from './batch-sender.ts';
@@ -18,7 +19,7 @@ import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
 import { type OnNonempty, planClaim } from './seeding/on-nonempty.ts';
 import { Seeding, type SeedingReport, type SeedingTarget } from './seeding/seeding.ts';
 import { StandalonePut } from './standalone-put.ts';
-import type { Checkpoint, EntryEffects, Promoted } from './types.ts';
+import type { EntryEffects } from './types.ts';
 import type { LocalPosition } from './validate-checkpoint.ts';
 
 /*

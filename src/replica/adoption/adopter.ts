@@ -4,7 +4,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { encodeAddition } from '../../etcd/wire/conf-change.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
-import { requestId } from '../../sources/raft/request-id.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import {
   type AdoptionGoal,

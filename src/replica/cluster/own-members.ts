@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { hasUrl } from '../../sources/raft/source-members.ts';
+import { hasUrl } from '../../learner/membership/source-members.ts';
 import { hasPublished } from './attributes.ts';
 import { isVirtual, type StandbyCluster } from './standby-cluster.ts';
 

@@ -1,7 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { encodeMemberAttrSet } from '../../etcd/wire/member-attributes.ts';
-import { requestId } from '../../sources/raft/request-id.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import {
   fetchStandbyMembers,

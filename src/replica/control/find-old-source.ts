@@ -1,7 +1,7 @@
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { EtcdObserver } from '../../mirror/old-source/etcd-observer.ts';
-import { unlessDenied } from '../../mirror/old-source/probe.ts';
+import { EtcdObserver } from '../../old-source/etcd-observer.ts';
+import { unlessDenied } from '../../old-source/probe.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { roleOf } from '../core/role.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';

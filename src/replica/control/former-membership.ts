@@ -1,9 +1,9 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
-import { verifyFormerLearner } from '../../sources/raft/former-learner.ts';
-import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
-import type { SourceAccess } from '../../sources/raft/source-access.ts';
+import { verifyFormerLearner } from '../../learner/membership/former-learner.ts';
+import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
+import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
 
 /** Rebuilds the learner's membership as it was at the last contact with the source. */

@@ -1,4 +1,4 @@
-import type { SourceAccess } from '../../sources/raft/source-access.ts';
+import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { InstanceInfo } from '../cluster/instance-info.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';

@@ -1,6 +1,6 @@
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
-import { ownMember } from '../../sources/raft/source-members.ts';
+import { ownMember } from '../../learner/membership/source-members.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
@@ -16,7 +16,7 @@ interface NextLearnerOptions {
 
 /**
  * Returns why a learner would not work in the promoted cluster, with the remedy. Members that are
- * down do not prevent that (sources/raft/join-source.ts).
+ * down do not prevent that (learner/membership/join-source.ts).
  *
  * @param context its source is the promoted cluster
  */

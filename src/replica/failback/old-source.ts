@@ -3,7 +3,7 @@ import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
-import { requestId } from '../../sources/raft/request-id.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { MemberClients } from '../adoption/member-clients.ts';

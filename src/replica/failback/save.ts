@@ -5,7 +5,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { saveOldSource } from '../../mirror/old-source/save.ts';
+import { saveOldSource } from '../../old-source/save.ts';
 import type { SavedData } from '../../server/status/switchover-status.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
 import type { ClientPort } from '../peer/client-ports.ts';

@@ -3,7 +3,7 @@ import type { IncomingMessage } from 'node:http';
 import { dirname } from 'node:path';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
-import { listsV2Keys, V2_KEYS_PATH } from '../../mirror/source/v2-keys.ts';
+import { listsV2Keys, V2_KEYS_PATH } from '../../preflight/v2-keys.ts';
 import type { ClientPort } from '../peer/client-ports.ts';
 
 /*

@@ -7,7 +7,7 @@ import {
   entriesFrame,
   FeedDecoder,
   partFrame,
-} from '../../sources/raft/ha/feed-frames.ts';
+} from '../../learner/ha/feed-frames.ts';
 
 /*
  * Replica mode's feed from the active instance to the passive ones. A passive instance polls: each

@@ -3,17 +3,17 @@ import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { acquireLearner } from '../../sources/raft/acquire-learner.ts';
-import { planLearner } from '../../sources/raft/ha/learner-plan.ts';
-import { requireReachableMember } from '../../sources/raft/join-source.ts';
+import { acquireLearner } from '../../learner/membership/acquire-learner.ts';
+import { requireReachableMember } from '../../learner/membership/join-source.ts';
 import {
   type LearnerMembership,
   refuseOtherSource,
   untilMembersAreCurrent,
-} from '../../sources/raft/learner-member.ts';
-import { promotedLearnerError } from '../../sources/raft/learner-promoted.ts';
-import type { SourceAccess } from '../../sources/raft/source-access.ts';
-import { listMembers, ownMember, removeMember } from '../../sources/raft/source-members.ts';
+} from '../../learner/membership/learner-member.ts';
+import { planLearner } from '../../learner/membership/learner-plan.ts';
+import { promotedLearnerError } from '../../learner/membership/learner-promoted.ts';
+import type { SourceAccess } from '../../learner/membership/source-access.ts';
+import { listMembers, ownMember, removeMember } from '../../learner/membership/source-members.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import { verifyPeerUrls } from '../../transport/verify-peer-urls.ts';
 import { switchoverFile } from '../records/switchover-record.ts';

@@ -9,7 +9,7 @@ import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { openSourceClient } from '../../config/source-client.ts';
-import { peersOf } from '../../sources/raft/learner-member.ts';
+import { peersOf } from '../../learner/membership/learner-member.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';

@@ -1,7 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
+import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, type Side, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
@@ -10,7 +10,7 @@ import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { listMembers } from '../../sources/raft/source-members.ts';
+import { listMembers } from '../../learner/membership/source-members.ts';
 import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { unseededServers } from '../cluster/own-members.ts';

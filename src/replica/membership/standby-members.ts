@@ -5,7 +5,7 @@ import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { RunContext } from '../../config/context.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import { areEncodable, encodeMemberAttrSet } from '../../etcd/wire/member-attributes.ts';
-import { requestId } from '../../sources/raft/request-id.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished, withAttributes } from '../cluster/attributes.ts';

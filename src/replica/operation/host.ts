@@ -1,7 +1,7 @@
 import type { Position } from '../../base/model/position.ts';
 import type { Config } from '../../config/options.ts';
-import type { LearnerMembership } from '../../sources/raft/learner-member.ts';
-import type { SourceAccess } from '../../sources/raft/source-access.ts';
+import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
+import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { InstanceInfo } from '../cluster/instance-info.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import type { ProcessEvent, Slot } from '../core/role.ts';

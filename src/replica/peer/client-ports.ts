@@ -7,7 +7,7 @@ import type { Context } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { MemberMetrics } from '../../mirror/source/member-metrics.ts';
+import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 

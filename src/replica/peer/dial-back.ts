@@ -6,7 +6,7 @@ import { Condition } from '../../base/util/condition.ts';
 import { pause } from '../../base/util/pause.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { MessageType } from '../../etcd/wire/types.ts';
-import { newMemberId } from '../../sources/raft/source-members.ts';
+import { newMemberId } from '../../learner/membership/source-members.ts';
 import { MessageReceiver } from '../../transport/message-receiver.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { postMessage } from '../../transport/post-message.ts';

@@ -3,7 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
-import type { ClientStreams } from '../../mirror/source/database-sizes.ts';
+import type { ClientStreams } from '../../download/database-sizes.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../server/promotion/source-wait.ts';
 import type {

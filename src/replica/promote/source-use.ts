@@ -1,5 +1,5 @@
+import type { ClientStreams } from '../../download/database-sizes.ts';
 import { quote } from '../../etcd/wire/describe.ts';
-import type { ClientStreams } from '../../mirror/source/database-sizes.ts';
 import type { DirectWrite } from '../session/direct-writes.ts';
 
 /**

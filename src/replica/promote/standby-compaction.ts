@@ -1,6 +1,6 @@
 import type { Context } from '../../config/context.ts';
-import { readCompactionFacts } from '../../mirror/promote/compaction-check.ts';
 import { compactionWarnings } from '../../server/promotion/compaction.ts';
+import { readCompactionFacts } from '../../server/promotion/compaction-facts.ts';
 import { ClientPorts, type ClientPortsOptions } from '../peer/client-ports.ts';
 
 /**

@@ -2,10 +2,10 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { Context } from '../../config/context.ts';
+import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
-import { databaseSizeFromMetrics } from '../../mirror/source/database-sizes.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import type { MemberReport } from '../core/readiness.ts';
 import {

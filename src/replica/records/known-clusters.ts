@@ -4,7 +4,7 @@ import { LOOPBACK } from '../../base/util/loopback.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import { isWildcard } from '../../config/values.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
-import { hasUrl } from '../../sources/raft/source-members.ts';
+import { hasUrl } from '../../learner/membership/source-members.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { hexIds, MEMBER, type SwitchoverPlan } from './switchover-record.ts';

@@ -5,7 +5,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Context } from '../../config/context.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
-import { requestId } from '../../sources/raft/request-id.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import { peerHeaders } from '../../transport/peer-http.ts';
 import { PEER_VERSION } from '../../transport/post-message.ts';
 import {

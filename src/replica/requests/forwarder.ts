@@ -1,6 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import type { SourceLink } from '../../sources/raft/source-link.ts';
+import type { SourceLink } from '../../learner/node/source-link.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { allAuthorizeNestedTxns } from '../cluster/versions.ts';
 import type { Problem } from '../core/readiness.ts';

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Request, RequestOp } from '../../etcd/wire/types.ts';
 import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
-import { requestsAfter, WRITES } from '../../sources/raft/late-writes.ts';
+import { requestsAfter, WRITES } from '../../learner/node/late-writes.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 
 /**

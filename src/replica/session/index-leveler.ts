@@ -3,7 +3,7 @@ import { compareBytes, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { repeat, withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
-import { isRequestOf, requestId } from '../../sources/raft/request-id.ts';
+import { isRequestOf, requestId } from '../../learner/membership/request-id.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { encodeNoOp } from '../core/adoption.ts';
 import { IndexGap } from '../core/index-gap.ts';

@@ -5,8 +5,8 @@ import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { RunContext } from '../../config/context.ts';
 import { decodeConfChange, encodeAddition } from '../../etcd/wire/conf-change.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
-import { requestId } from '../../sources/raft/request-id.ts';
-import { hasUrl, newMemberId, ownMember } from '../../sources/raft/source-members.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
+import { hasUrl, newMemberId, ownMember } from '../../learner/membership/source-members.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import {
   isAddedVirtual,

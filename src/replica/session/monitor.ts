@@ -1,9 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { RunContext } from '../../config/context.ts';
+import type { SourceLink } from '../../learner/node/source-link.ts';
 import type { Traffic } from '../../server/status/history.ts';
 import type { Stall, StallSample } from '../../server/status/stall.ts';
 import { StallMonitor } from '../../server/status/stall-monitor.ts';
-import type { SourceLink } from '../../sources/raft/source-link.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import type { Seeder } from '../seeding/seeder.ts';
 import type { SnapshotSender } from '../seeding/snapshot-sender.ts';

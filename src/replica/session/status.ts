@@ -1,6 +1,6 @@
 import type { Metrics } from '../../base/metrics.ts';
+import { learnerStats } from '../../learner/node/learner-stats.ts';
 import { EMPTY_STATUS, type ModeStatus } from '../../server/status/build-status.ts';
-import { learnerStats } from '../../sources/raft/learner-stats.ts';
 import type { Transfer } from '../seeding/snapshot-sender.ts';
 import type { ReplicaSession } from './session.ts';
 

@@ -1,6 +1,6 @@
 import type { Member } from '../../base/model/changes.ts';
 import type { RunContext } from '../../config/context.ts';
-import { requestId } from '../../sources/raft/request-id.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import {
   membersOf,
   type StandbyCluster,

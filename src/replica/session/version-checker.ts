@@ -1,6 +1,6 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { parseVersionResponse } from '../../sources/raft/member-answers.ts';
+import { parseVersionResponse } from '../../learner/node/member-answers.ts';
 import {
   allAuthorizeNestedTxns,
   mayDiffer,

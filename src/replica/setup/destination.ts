@@ -1,14 +1,14 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
+import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
-import { join } from '../../mirror/check/join.ts';
-import { readClusterCheckpoints } from '../../mirror/guards/refuse-reversed.ts';
-import { keyPages } from '../../mirror/writer/paging/key-pages.ts';
+import { join } from '../../etcd/paging/join.ts';
+import { keyPages } from '../../etcd/paging/key-pages.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import type { Contents, Origin } from '../core/adoption-guards.ts';

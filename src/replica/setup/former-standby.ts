@@ -4,7 +4,7 @@ import type { Context } from '../../config/context.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { requestId } from '../../sources/raft/request-id.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import type { MemberClient } from '../adoption/member-clients.ts';
 import { logInOnceStarted } from '../adoption/running-cluster.ts';
 import { isOwn } from '../cluster/own-members.ts';

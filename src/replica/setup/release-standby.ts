@@ -3,7 +3,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
 import { standbyFilesOf } from '../../config/load.ts';
 import { requireEndpoints } from '../../config/required.ts';
-import { identifyRaftSource } from '../../sources/raft/source-access.ts';
+import { identifyRaftSource } from '../../learner/membership/source-access.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { recordLeft } from '../../storage/data-dir/left-learner.ts';
 import { formatId } from '../../transport/peer-http.ts';

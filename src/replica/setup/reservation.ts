@@ -4,7 +4,7 @@ import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { encodeAddition } from '../../etcd/wire/conf-change.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
-import { requestId } from '../../sources/raft/request-id.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import { reservationIn } from '../cluster/adoption-members.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual, type StandbyCluster } from '../cluster/standby-cluster.ts';

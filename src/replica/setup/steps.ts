@@ -5,7 +5,7 @@ import { syncDirectory } from '../../base/util/files.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import type { Context } from '../../config/context.ts';
-import { downloadSnapshot } from '../../mirror/old-source/save.ts';
+import { downloadSnapshot } from '../../old-source/save.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';

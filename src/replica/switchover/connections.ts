@@ -7,7 +7,7 @@ import { isValidForHost } from '../../base/tls/tls-names.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { Context } from '../../config/context.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
-import { hasUrl } from '../../sources/raft/source-members.ts';
+import { hasUrl } from '../../learner/membership/source-members.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { PeerServer } from '../../transport/server.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';

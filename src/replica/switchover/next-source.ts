@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { RunContext } from '../../config/context.ts';
-import { openSource, type SourceAccess } from '../../sources/raft/source-access.ts';
+import { openSource, type SourceAccess } from '../../learner/membership/source-access.ts';
 import { peerUrl } from '../../transport/peer-http.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';
 

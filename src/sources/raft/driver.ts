@@ -1,6 +1,9 @@
 import { untilAborted } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import { openSourceClient } from '../../config/source-client.ts';
+import { SourceCheck } from '../../learner/ha/source-check.ts';
+import { requireSourceLeader } from '../../learner/membership/source-access.ts';
+import { openLearnerStorage } from '../../learner/storage.ts';
 import type { PassiveRole } from '../../mirror/ha/contender.ts';
 import type {
   ActivePeriod,
@@ -10,14 +13,11 @@ import type {
 } from '../../mirror/source/driver.ts';
 import type { DriverOptions } from '../../mirror/source/source.ts';
 import type { Route } from '../../server/http/routes.ts';
-import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
+import { closeStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import { feedRoutes } from './ha/log-feed.ts';
 import { PassiveFollower } from './ha/passive-follower.ts';
 import { SharedLearnerPeriod } from './ha/shared-learner-period.ts';
-import { SourceCheck } from './ha/source-check.ts';
 import { LearnerSession } from './learner-session.ts';
-import { recordedLog } from './recorded-log.ts';
-import { requireSourceLeader } from './source-access.ts';
 
 /**
  * The driver for --source=raft. The active instance runs a LearnerSession, which joins the source
@@ -71,13 +71,4 @@ export class RaftDriver implements SourceDriver<Storage> {
     });
     return this.#session;
   }
-}
-
-export async function openLearnerStorage(context: RunContext, clusterId: bigint): Promise<Storage> {
-  const { config, metrics, history } = context;
-  const storage = await openStorage(config.dataDir, clusterId, config.logMaxSize, seconds =>
-    metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
-  );
-  history?.record(recordedLog(context, storage, clusterId));
-  return storage;
 }

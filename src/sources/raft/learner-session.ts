@@ -4,20 +4,20 @@ import { backoffMs } from '../../base/util/backoff.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
+import { acquireLearner } from '../../learner/membership/acquire-learner.ts';
+import { verifyFormerLearner } from '../../learner/membership/former-learner.ts';
+import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
+import { promotedLearnerError } from '../../learner/membership/learner-promoted.ts';
+import { removeLostLearner } from '../../learner/membership/remove-learner.ts';
+import { openSource, type SourceAccess } from '../../learner/membership/source-access.ts';
 import { holdLeases } from '../../mirror/guards/lease-hold.ts';
 import type { SourceSession, SourceStart } from '../../mirror/source/driver.ts';
 import type { SourceConsumer } from '../../mirror/source/stream.ts';
 import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir/storage.ts';
-import { acquireLearner } from './acquire-learner.ts';
-import { verifyFormerLearner } from './former-learner.ts';
 import type { LogFeed } from './ha/log-feed.ts';
 import type { SharedLearnerPeriod } from './ha/shared-learner-period.ts';
-import type { LearnerMembership } from './learner-member.ts';
-import { promotedLearnerError } from './learner-promoted.ts';
-import { checkReadyToJoin } from './preflight/ready-to-join.ts';
 import { type OpenLearner, RaftSource } from './raft-source.ts';
-import { removeLostLearner } from './remove-learner.ts';
-import { openSource, type SourceAccess } from './source-access.ts';
+import { checkReadyToJoin } from './ready-to-join.ts';
 
 const RETRY_MS = 2_000;
 /** Replacing the learner changes the source's membership, so repeated replacements back off. */

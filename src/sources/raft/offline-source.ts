@@ -1,9 +1,10 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { SourceVersions } from '../../learner/node/source-versions.ts';
 import { learnerRecordKey } from '../../mirror/ha/leader-key.ts';
 import { readLearnerRecord } from '../../mirror/ha/learner-record.ts';
 import type { OfflineSource, OfflineSourceOptions } from '../../mirror/source/source.ts';
 import type { ReplicationEnd, RetireResult, SourceEntries } from '../../mirror/source/stream.ts';
-import type { Checkpoint } from '../../mirror/writer/types.ts';
 import {
   closeStorage,
   localStateIndex,
@@ -13,7 +14,6 @@ import {
 import { AmbiguityResolver } from './entries/ambiguity-resolver.ts';
 import { RaftEntries } from './entries/raft-entries.ts';
 import { retireLearner } from './retire-learner.ts';
-import { SourceVersions } from './source-versions.ts';
 
 /**
  * The raft source without a connection, for promoting the destination while the source is down. It

@@ -1,6 +1,11 @@
 import type { Position } from '../../base/model/position.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
+import type { FeedPositions } from '../../learner/ha/feed-frames.ts';
+import { countWrites } from '../../learner/node/late-writes.ts';
+import { learnerStats } from '../../learner/node/learner-stats.ts';
+import { SourceLink, type SourceLinkOptions } from '../../learner/node/source-link.ts';
 import type {
   IncomingSnapshot,
   ReplicationEnd,
@@ -8,25 +13,19 @@ import type {
   SourceConsumer,
   SourceContact,
   SourceEntries,
-  SourceProgress,
-  SourceStats,
   SourceStream,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
-import { hasV2Keys, V2Keys } from '../../mirror/source/v2-keys.ts';
-import type { Checkpoint } from '../../mirror/writer/types.ts';
+import { hasV2Keys, V2Keys } from '../../preflight/v2-keys.ts';
+import type { SourceProgress, SourceStats } from '../../server/status/source-stats.ts';
 import type { SourceSections } from '../../server/status/source-status.ts';
 import { LogSpace } from '../../storage/data-dir/log-space.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { AmbiguityResolver } from './entries/ambiguity-resolver.ts';
 import { RaftEntries } from './entries/raft-entries.ts';
 import { ReferenceMember } from './entries/reference-member.ts';
-import type { FeedPositions } from './ha/feed-frames.ts';
 import { LogFeed } from './ha/log-feed.ts';
-import { countWrites } from './late-writes.ts';
-import { learnerStats } from './learner-stats.ts';
 import { type LearnerConnection, retireLearner } from './retire-learner.ts';
-import { SourceLink, type SourceLinkOptions } from './source-link.ts';
 
 /** The learner's membership, together with the storage and clients opened for it. */
 export interface OpenLearner

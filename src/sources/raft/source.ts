@@ -1,9 +1,9 @@
 import { isEtcdReachable } from '../../config/source-client.ts';
+import { identifyRaftSource } from '../../learner/membership/source-access.ts';
+import { raftPreflight } from '../../learner/preflight/preflight.ts';
 import type { Source } from '../../mirror/source/source.ts';
 import { RaftDriver } from './driver.ts';
 import { RaftOfflineSource } from './offline-source.ts';
-import { raftPreflight } from './preflight/preflight.ts';
-import { identifyRaftSource } from './source-access.ts';
 
 /*
  * --source=raft joins an etcd cluster as a learner and reads its raft log. Start with

@@ -1,9 +1,9 @@
 import { type ByteString, sliceToByteString } from '../../base/model/bytes.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import { isResponseTooLarge } from '../../etcd/client/grpc-errors.ts';
+import { PAGE_BYTES, Pager } from '../../etcd/paging/pager.ts';
 import { KeyValueFields } from '../../etcd/wire/backend.ts';
 import { Reader } from '../../etcd/wire/cursor.ts';
-import { PAGE_BYTES, Pager } from '../../mirror/writer/paging/pager.ts';
 import type { RangePage } from './messages.ts';
 import type { RangeReader } from './range-reader.ts';
 

@@ -9,16 +9,16 @@ import {
   warning,
 } from '../../base/errors/finding.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import { checkServerCertificates } from '../../mirror/preflight/certificate-expiry.ts';
-import { checkV2Keys } from '../../mirror/preflight/members.ts';
-import type { SourcePreflightOptions } from '../../mirror/source/source.ts';
-import type { SourceIdentity } from '../../mirror/writer/refuse-source.ts';
+import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
+import { checkV2Keys } from '../../preflight/members.ts';
+import type { SourcePreflightOptions } from '../../preflight/options.ts';
 import { serversOfSource } from '../../server/status/certificate-watch.ts';
 import { identifyByClientUrls } from './open-watch.ts';
 import { watchBugsOf } from './watch-bugs.ts';

@@ -1,8 +1,8 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
 import type { RunContext } from '../../config/context.ts';
+import type { SaveOptions } from '../../download/save-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { SaveOptions } from '../../mirror/source/save-snapshot.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { EntryLog } from './entry-log.ts';
 import type { RaftPosition } from './history-evidence.ts';

@@ -1,11 +1,11 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { retry } from '../../base/util/retry.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { targetPages } from '../../mirror/writer/paging/key-pages.ts';
-import type { Checkpoint } from '../../mirror/writer/types.ts';
+import { targetPages } from '../../etcd/paging/key-pages.ts';
 import type { KeySnapshot } from '../../storage/snapshot/snapshot-file.ts';
 import { hex } from './packets.ts';
 import { isAccountedFor, Survivors } from './state-divergence.ts';

@@ -5,7 +5,7 @@ import type { RunContext } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import type { Connection } from '../../mirror/source/buffered-source.ts';
-import type { IdentifySource } from '../../mirror/source/source.ts';
+import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import { ClientPort } from './client-port.ts';
 import type { Address } from './connection.ts';

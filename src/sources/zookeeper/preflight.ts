@@ -1,11 +1,12 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { collectFindings, type Finding, failed, ok } from '../../base/errors/finding.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
-import type { IsAnswering, SourcePreflightOptions } from '../../mirror/source/source.ts';
+import type { IsAnswering } from '../../mirror/source/source.ts';
 import { checkPrefixes } from '../../mirror/source/unmatched-prefixes.ts';
-import type { SourceIdentity } from '../../mirror/writer/refuse-source.ts';
+import type { SourcePreflightOptions } from '../../preflight/options.ts';
 import { ZooKeeperClient, type ZooKeeperClientOptions } from './client.ts';
 import { type Address, diagnoseTlsFailure } from './connection.ts';
 import { type ExpectedPort, identifyPort, type PortIdentity } from './identify-port.ts';

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import type { Checkpoint } from '../../mirror/writer/types.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { KeySnapshotFile } from '../../storage/snapshot/key-snapshot-file.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import type { KeySnapshot } from '../../storage/snapshot/snapshot-file.ts';

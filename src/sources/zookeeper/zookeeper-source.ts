@@ -2,21 +2,19 @@ import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import type {
-  Backlog,
   IncomingSnapshot,
   ReplicationEnd,
   RetireResult,
   SourceConsumer,
   SourceContact,
   SourceEntries,
-  SourceProgress,
-  SourceStats,
   SourceStream,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
-import type { Checkpoint } from '../../mirror/writer/types.ts';
+import type { Backlog, SourceProgress, SourceStats } from '../../server/status/source-stats.ts';
 import {
   type SourceSections,
   type SourceStatus,

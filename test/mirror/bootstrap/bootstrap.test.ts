@@ -3,8 +3,8 @@ import { gunzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
+import { identifyRaftSource } from '../../../src/learner/membership/source-access.ts';
 import { Bootstrap } from '../../../src/mirror/bootstrap/bootstrap.ts';
-import { identifyRaftSource } from '../../../src/sources/raft/source-access.ts';
 import { freePort } from '../../kit/ports.ts';
 import { Folder, SAVED_BY_ETCD } from '../../storage/snapshot/file.ts';
 

@@ -2,11 +2,11 @@ import { expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { Check } from '../../../src/mirror/check/check.ts';
-import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 
 const CLUSTER_ID = 0xf00dn;
 const PREFIX = bytes('__etcd_syncer__/');

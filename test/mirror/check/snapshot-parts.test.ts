@@ -7,14 +7,14 @@ import {
   EMPTY_BYTES,
 } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { AlignedPairs } from '../../../src/mirror/check/pair.ts';
 import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
 import { SnapshotPairs, SnapshotSource } from '../../../src/mirror/check/snapshot-check.ts';
-import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
 const KEY = bytes('__etcd_syncer__/a');

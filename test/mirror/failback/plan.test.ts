@@ -1,4 +1,6 @@
 import { expect, test } from 'vitest';
+import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import type { Checkpoint, Promoted } from '../../../src/checkpoint/types.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import {
   checkpointWarnings,
@@ -6,8 +8,6 @@ import {
   findReversal,
   reverseCheckpoint,
 } from '../../../src/mirror/failback/plan.ts';
-import { decodeCheckpoint, encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import type { Checkpoint, Promoted } from '../../../src/mirror/writer/types.ts';
 
 const config = loadConfig({}, {});
 const [A, B, C] = [0xan, 0xbn, 0xcn];

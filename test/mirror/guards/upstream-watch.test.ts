@@ -1,9 +1,9 @@
 import { expect, test } from 'vitest';
 import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
 import type { Change } from '../../../src/base/model/changes.ts';
+import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { UpstreamWatch } from '../../../src/mirror/guards/upstream-watch.ts';
-import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 
 const DESTINATION = 0xbn;
 const promoted = {

@@ -6,10 +6,11 @@ import { sourceProfile } from '../../../src/apply/semantics.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { ApplyLoop, type ApplyLoopOptions } from '../../../src/mirror/pipeline/apply-loop.ts';
-import type { Checkpoint, EntryEffects } from '../../../src/mirror/writer/types.ts';
+import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
 import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
 import { AmbiguityResolver } from '../../../src/sources/raft/entries/ambiguity-resolver.ts';
 import {

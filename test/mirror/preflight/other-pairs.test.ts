@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
+import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { checkOtherSyncers } from '../../../src/mirror/preflight/destination.ts';
-import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 
 const SOURCE = 0xan;
 const DESTINATION = 0xbn;

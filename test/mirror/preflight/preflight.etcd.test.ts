@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import type { Finding } from '../../../src/base/errors/finding.ts';
+import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { checkVariables } from '../../../src/config/warnings.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { checkPatchLevel } from '../../../src/etcd/client/supported-releases.ts';
+import { checkPeerPort } from '../../../src/learner/preflight/certificate.ts';
 import { checkDestinationContents } from '../../../src/mirror/preflight/destination.ts';
 import { maxRequestBytes, maxTxnOps } from '../../../src/mirror/preflight/limits.ts';
-import { checkRemoteAdmin } from '../../../src/mirror/preflight/local.ts';
-import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
-import { checkPeerPort } from '../../../src/sources/raft/preflight/certificate.ts';
+import { checkRemoteAdmin } from '../../../src/preflight/host.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { GrpcProxy } from '../../kit/grpc-proxy.ts';

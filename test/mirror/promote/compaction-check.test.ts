@@ -1,7 +1,7 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
-import { readCompactionFacts } from '../../../src/mirror/promote/compaction-check.ts';
-import { MemberMetrics } from '../../../src/mirror/source/member-metrics.ts';
+import { MemberMetrics } from '../../../src/etcd/client/member-metrics.ts';
+import { readCompactionFacts } from '../../../src/server/promotion/compaction-facts.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 
 const PORT = {

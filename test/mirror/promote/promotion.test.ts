@@ -4,6 +4,8 @@ import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
+import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { promotionText } from '../../../src/cli/promote-report.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
@@ -14,9 +16,7 @@ import {
   AuthRecheck,
   type AuthRecheckOptions,
 } from '../../../src/mirror/writer/auth/auth-recheck.ts';
-import { encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import type { DestinationParts } from '../../../src/mirror/writer/parts.ts';
-import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import type { PromotionRequest } from '../../../src/server/promotion/types.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { planResync, type ResyncFacts } from '../../../src/mirror/resync/plan-resync.ts';
-import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 
 const OWN_CHECKPOINT = {
   clusterId: 1n,

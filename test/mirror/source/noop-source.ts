@@ -6,10 +6,10 @@ import { WriteTxn } from '../../../src/base/model/write-txn.ts';
 import type {
   SourceConsumer,
   SourceEntries,
-  SourceStats,
   SourceStream,
 } from '../../../src/mirror/source/stream.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
+import type { SourceStats } from '../../../src/server/status/source-stats.ts';
 
 export const NOOP_CLUSTER = 0x900bn;
 

@@ -3,12 +3,12 @@ import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { type FilterOptions, KeyFilter } from '../../../src/base/model/key-filter.ts';
+import { targetPages } from '../../../src/etcd/paging/key-pages.ts';
+import type { KeyContent, KeyPage } from '../../../src/etcd/paging/page-cursor.ts';
 import type { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
-import { targetPages } from '../../../src/mirror/writer/paging/key-pages.ts';
-import { statePages } from '../../../src/mirror/writer/paging/state-pages.ts';
 import { difference } from '../../../src/mirror/writer/planner/difference.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
-import type { KeyContent, KeyPage } from '../../../src/mirror/writer/planner/page-cursor.ts';
+import { statePages } from '../../../src/mirror/writer/state-pages.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
 
 type Keys = Map<ByteString, KeyContent>;

@@ -3,15 +3,15 @@ import { describe, expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { type ByteString, utf8ToByteString as bytes } from '../../../src/base/model/bytes.ts';
+import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
-import { decodeCheckpoint, encodeCheckpoint } from '../../../src/mirror/writer/checkpoint.ts';
 import {
   type CommitOptions,
   type CommitParts,
   GuardedCommits,
 } from '../../../src/mirror/writer/guarded-commits.ts';
 import type { KeyOp } from '../../../src/mirror/writer/planner/key-op.ts';
-import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
 import { CHECKPOINT_KEY, FakeDestination, type Fate } from './fake-destination.ts';
 
 const LOCAL = { clusterId: 1n, confirmed: { index: 0, term: 0 }, checkpointIndex: 0 };

@@ -12,7 +12,7 @@ const EDGE: Readonly<Record<string, readonly string[]>> = {
   'fs.ts': ['node:fs', 'node:fs/promises'],
   'grpc.ts': ['@grpc/grpc-js'],
   'http.ts': ['node:http'],
-  'prefix-watch.ts': ['mirror/old-source/prefix-watch.ts'],
+  'prefix-watch.ts': ['old-source/prefix-watch.ts'],
   'serial-queue.ts': ['base/util/serial-queue.ts'],
   'stream.ts': ['node:stream/promises'],
   'timers.ts': ['node:timers/promises'],

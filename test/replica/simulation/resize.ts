@@ -1,9 +1,9 @@
 import type { Member } from '../../../src/base/model/changes.ts';
 import { encodeAddition } from '../../../src/etcd/wire/conf-change.ts';
 import { EntryType } from '../../../src/etcd/wire/types.ts';
+import { newMemberId } from '../../../src/learner/membership/source-members.ts';
 import { encodeRemoval } from '../../../src/replica/core/leadership-transfer.ts';
 import { encodeLearnerPromotion } from '../../../src/replica/core/member-change.ts';
-import { newMemberId } from '../../../src/sources/raft/source-members.ts';
 import { request } from './edge/http.ts';
 import { ModelMember, PEER_PORT } from './etcd/member.ts';
 import { Host } from './machine/host.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
-import { partFrame } from '../../../src/sources/raft/ha/feed-frames.ts';
+import { partFrame } from '../../../src/learner/ha/feed-frames.ts';
 import { LogFeed } from '../../../src/sources/raft/ha/log-feed.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';

@@ -10,16 +10,16 @@ import { Metrics } from '../../../src/base/metrics.ts';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
-import { HeldAuthFiles } from '../../../src/mirror/writer/auth/held-auth.ts';
-import type { Route } from '../../../src/server/http/routes.ts';
-import { HttpServer } from '../../../src/server/http/server.ts';
 import {
   endFrame,
   entriesFrame,
   type FeedPositions,
   partFrame,
   positionsFrame,
-} from '../../../src/sources/raft/ha/feed-frames.ts';
+} from '../../../src/learner/ha/feed-frames.ts';
+import { HeldAuthFiles } from '../../../src/mirror/writer/auth/held-auth.ts';
+import type { Route } from '../../../src/server/http/routes.ts';
+import { HttpServer } from '../../../src/server/http/server.ts';
 import {
   feedRoutes,
   LOG_PATH,

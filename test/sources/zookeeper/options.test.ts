@@ -1,10 +1,10 @@
 import { describe, expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import type { TlsSource } from '../../../src/base/tls/tls.ts';
+import { filterHash } from '../../../src/checkpoint/checkpoint.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
-import { filterHash } from '../../../src/mirror/writer/checkpoint.ts';
 import { neededSeeding } from '../../../src/mirror/writer/seeding/on-nonempty.ts';
 import { addressesOf } from '../../../src/sources/zookeeper/open-zookeeper.ts';
 import { CertificateFolder } from '../../kit/certs.ts';

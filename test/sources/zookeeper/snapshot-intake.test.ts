@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { expect, test, vi } from 'vitest';
-import type { Checkpoint } from '../../../src/mirror/writer/types.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { History } from '../../../src/sources/zookeeper/history.ts';
 import { StateScope, WHOLE_TREE } from '../../../src/sources/zookeeper/scope.ts';
 import { EnsembleSnapshotIntake } from '../../../src/sources/zookeeper/snapshot-intake.ts';

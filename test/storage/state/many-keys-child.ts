@@ -7,6 +7,7 @@
 import { sourceProfile } from '../../../src/apply/semantics.ts';
 import { type ByteString, prefixEnd } from '../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
 import { txnLimits } from '../../../src/config/txn-limits.ts';
 import type { RangeRequest } from '../../../src/etcd/client/etcd-client.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
@@ -15,7 +16,7 @@ import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { ApplyLoop, type ApplyLoopOptions } from '../../../src/mirror/pipeline/apply-loop.ts';
 import { splitOversize } from '../../../src/mirror/writer/oversize.ts';
 import { planBatch } from '../../../src/mirror/writer/planner/batch.ts';
-import type { Checkpoint, EntryEffects } from '../../../src/mirror/writer/types.ts';
+import type { EntryEffects } from '../../../src/mirror/writer/types.ts';
 import {
   RaftEntries,
   type RaftEntriesOptions,

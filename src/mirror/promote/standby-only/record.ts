@@ -7,18 +7,18 @@ import {
   toByteString,
 } from '../../../base/model/bytes.ts';
 import { decodeJson } from '../../../base/util/stored-json.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { toNumber } from '../../../etcd/client/int64.ts';
-import { keysUnder } from '../../../etcd/client/prefix.ts';
-import { Writer } from '../../../etcd/wire/cursor.ts';
-import { writePutOp, writeVersionCompare } from '../../../etcd/wire/txn-encode.ts';
 import {
   checkpointKey,
   encodeCheckpoint,
   STANDBY_ONLY_FORMAT_VERSION,
   tryDecodeCheckpoint,
-} from '../../writer/checkpoint.ts';
-import type { Checkpoint } from '../../writer/types.ts';
+} from '../../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
+import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { toNumber } from '../../../etcd/client/int64.ts';
+import { keysUnder } from '../../../etcd/client/prefix.ts';
+import { Writer } from '../../../etcd/wire/cursor.ts';
+import { writePutOp, writeVersionCompare } from '../../../etcd/wire/txn-encode.ts';
 import type { PromotedCheckpoint } from '../promotion-record-store.ts';
 
 /*

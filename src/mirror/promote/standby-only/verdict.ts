@@ -1,11 +1,11 @@
 import { formatCountOf } from '../../../base/util/units.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type {
   PromotionFacts,
   PromotionIssue,
   PromotionRequest,
   PromotionVerdict,
 } from '../../../server/promotion/types.ts';
-import type { Checkpoint } from '../../writer/types.ts';
 import { isWholeCopy } from '../../writer/validate-checkpoint.ts';
 import { evaluatePromotion } from '../verdict.ts';
 

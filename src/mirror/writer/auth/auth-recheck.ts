@@ -1,7 +1,7 @@
 import type { AuthState } from '../../../base/model/changes.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import type { DestinationParts } from '../parts.ts';
-import type { Checkpoint } from '../types.ts';
 import { settleSubjects } from './settle-held.ts';
 
 /** Delay from an unanswered request to the first check of its user or role. */

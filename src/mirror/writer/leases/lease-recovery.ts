@@ -2,12 +2,12 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyRecord, LeaseRecord, StateReader } from '../../../base/model/changes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { TxnLimits } from '../../../config/txn-limits.ts';
 import { leaseTimes, visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import type { DestinationParts } from '../parts.ts';
 import { type KeyOp, OpBuffer, splitOps, type TxnOp } from '../planner/key-op.ts';
-import type { Checkpoint } from '../types.ts';
 import { LeaseScope } from './lease-scope.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;

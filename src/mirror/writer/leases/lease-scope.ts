@@ -1,9 +1,9 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { StateReader } from '../../../base/model/changes.ts';
 import type { KeyFilter, KeySelection } from '../../../base/model/key-filter.ts';
-import { filterHash } from '../checkpoint.ts';
+import { filterHash } from '../../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { ownershipOf } from '../ownership.ts';
-import type { Checkpoint } from '../types.ts';
 
 type ScopeCheckpoint = Pick<Checkpoint, 'keepsForeign' | 'filter'>;
 

@@ -1,6 +1,11 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
+import {
+  type KeyContent,
+  type KeyPage,
+  mergePages,
+  PageCursor,
+} from '../../../etcd/paging/page-cursor.ts';
 import { deleteOf, type KeyOp } from './key-op.ts';
-import { type KeyContent, type KeyPage, mergePages, PageCursor } from './page-cursor.ts';
 
 /** One chunk of a difference. `ops` bring the destination up to date through the key `reached`. */
 export interface DifferenceChunk {

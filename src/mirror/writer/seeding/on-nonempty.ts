@@ -1,12 +1,12 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import { checkpointKey, filterHash, readCheckpoints } from '../../../checkpoint/checkpoint.ts';
+import type { Checkpoint, SeedingMark } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { checkpointKey, filterHash, readCheckpoints } from '../checkpoint.ts';
+import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { CheckpointScope } from '../guarded-commits.ts';
-import { targetPages } from '../paging/key-pages.ts';
 import type { DestinationParts } from '../parts.ts';
-import type { Checkpoint, SeedingMark } from '../types.ts';
 import { fullComparisonMark } from '../validate-checkpoint.ts';
 import { UnsavedWrites } from './unsaved-writes.ts';
 

@@ -1,8 +1,8 @@
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
+import { tryDecodeCheckpoint } from '../../../checkpoint/checkpoint.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
-import { tryDecodeCheckpoint } from '../checkpoint.ts';
 
 /** Each step takes a round trip. After a crash, the state is only a few batches behind. */
 const MAX_STEPS = 256;

@@ -1,8 +1,8 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../../base/model/changes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
-import { liveLeases } from '../paging/state-pages.ts';
 import { type KeyOp, opOf } from '../planner/key-op.ts';
+import { liveLeases } from '../state-pages.ts';
 
 /** One write to one source key, as stored in a snapshot. */
 export interface Row {

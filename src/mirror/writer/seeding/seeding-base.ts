@@ -1,8 +1,8 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
 import type { Position } from '../../../base/model/position.ts';
+import type { SeedingMark } from '../../../checkpoint/types.ts';
 import type { ConfirmedState } from '../leases/lease-recovery.ts';
-import type { SeedingMark } from '../types.ts';
 
 /*
  * Seeding brings the destination to a snapshot by writing the difference. That needs a "base" which

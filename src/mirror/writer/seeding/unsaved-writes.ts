@@ -1,13 +1,13 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, fromByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import { checkpointKey } from '../../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
-import { checkpointKey } from '../checkpoint.ts';
-import { targetPages } from '../paging/key-pages.ts';
-import type { KeyPage } from '../planner/page-cursor.ts';
-import type { Checkpoint } from '../types.ts';
+import { targetPages } from '../../../etcd/paging/key-pages.ts';
+import type { KeyPage } from '../../../etcd/paging/page-cursor.ts';
 
 /**
  * Finds keys that clients have put at the destination since `failback` saved it. Seeding must not

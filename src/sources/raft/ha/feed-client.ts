@@ -1,9 +1,9 @@
 import { mkdir, open } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ERROR_CODES, type ErrorCode, isAboutSource } from '../../../base/errors/error-codes.ts';
-import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../../base/errors/errors.ts';
+import { corruptFeed, FeedDecoder } from '../../../learner/ha/feed-frames.ts';
+import { withoutFatalErrors } from '../../../learner/ha/passive-errors.ts';
 import type { RunningSyncer } from '../../../server/admin-client.ts';
-import { corruptFeed, FeedDecoder } from './feed-frames.ts';
 import { LOG_PATH, STATE_PATH } from './log-feed.ts';
 
 /*
@@ -59,30 +59,6 @@ export async function receiveState(
     });
     await writeParts(chunksOf(stream, active.url), dir);
   });
-}
-
-/**
- * Runs `load`, converting fatal errors to STANDBY_COLD. An error at the active instance, or a lack
- * of disk space for its state, must not stop a passive instance, which can still take over.
- */
-export async function withoutFatalErrors<T>(what: string, load: () => Promise<T>): Promise<T> {
-  try {
-    return await load();
-  } catch (error) {
-    const { code, message } = toSyncerError(error);
-    if (!isFatal(code)) throw error;
-    const text = `could not load ${what}: ${message}`;
-    throw new SyncerError('STANDBY_COLD', text, {}, { cause: error });
-  }
-}
-
-/**
- * Returns true if a passive instance cannot continue after this error, because its own log or
- * state, or the source's entries, are at fault.
- */
-export function isFatal(code: ErrorCode): boolean {
-  const { about, effect } = ERROR_CODES[code];
-  return effect === 'stops' && (about === 'local' || isAboutSource(code));
 }
 
 async function* chunksOf(stream: AsyncIterable<unknown>, url: string): AsyncGenerator<Buffer> {

@@ -6,18 +6,18 @@ import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import { diskSpaceShortage } from '../../../base/util/files.ts';
 import { withTimeout } from '../../../base/util/pause.ts';
-import type { Route } from '../../../server/http/routes.ts';
-import type { DataDir } from '../../../storage/data-dir/data-dir.ts';
-import type { SettledEntries } from '../../../storage/data-dir/settled-readings.ts';
-import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
-import type { State } from '../../../storage/state/state.ts';
 import {
   endFrame,
   entriesFrame,
   type FeedPositions,
   partFrame,
   positionsFrame,
-} from './feed-frames.ts';
+} from '../../../learner/ha/feed-frames.ts';
+import type { Route } from '../../../server/http/routes.ts';
+import type { DataDir } from '../../../storage/data-dir/data-dir.ts';
+import type { SettledEntries } from '../../../storage/data-dir/settled-readings.ts';
+import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
+import type { State } from '../../../storage/state/state.ts';
 
 /*
  * The active instance's side of the HTTP feed under --ha; feed-client.ts is the other side. In the

@@ -5,6 +5,14 @@ import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { backoffMs } from '../../../base/util/backoff.ts';
 import type { RunContext } from '../../../config/context.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
+import {
+  corruptFeed,
+  FeedDecoder,
+  type FeedFrame,
+  type FeedPositions,
+} from '../../../learner/ha/feed-frames.ts';
+import { isFatal, withoutFatalErrors } from '../../../learner/ha/passive-errors.ts';
+import { SourceVersions } from '../../../learner/node/source-versions.ts';
 import type { Follower } from '../../../mirror/ha/follower.ts';
 import { HeldAuthFiles } from '../../../mirror/writer/auth/held-auth.ts';
 import { openRemote, type RunningSyncer } from '../../../server/admin-client.ts';
@@ -15,9 +23,7 @@ import type { Storage } from '../../../storage/data-dir/storage.ts';
 import type { TimestampFile } from '../../../storage/data-dir/timestamp-file.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../../storage/state/state.ts';
 import { AmbiguityResolver } from '../entries/ambiguity-resolver.ts';
-import { SourceVersions } from '../source-versions.ts';
-import { isFatal, openLog, receiveState, withoutFatalErrors } from './feed-client.ts';
-import { corruptFeed, FeedDecoder, type FeedFrame, type FeedPositions } from './feed-frames.ts';
+import { openLog, receiveState } from './feed-client.ts';
 
 /*
  * Under --ha, only the active instance is a learner of the source. A passive instance is "warm"

@@ -2,15 +2,15 @@ import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import { retry } from '../../../base/util/retry.ts';
 import type { Context } from '../../../config/context.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
+import type { LearnerMembership } from '../../../learner/membership/learner-member.ts';
+import { promotedLearnerError } from '../../../learner/membership/learner-promoted.ts';
+import type { SourceAccess } from '../../../learner/membership/source-access.ts';
 import type { Leadership } from '../../../mirror/ha/leadership.ts';
 import type { HandOver } from '../../../mirror/ha/learner-record.ts';
 import type { ActivePeriod } from '../../../mirror/source/driver.ts';
 import { identityOf } from '../../../storage/data-dir/identity.ts';
 import { closeStorage, type Storage } from '../../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
-import type { LearnerMembership } from '../learner-member.ts';
-import { promotedLearnerError } from '../learner-promoted.ts';
-import type { SourceAccess } from '../source-access.ts';
 import {
   acquireSharedLearner,
   handOverLearner,

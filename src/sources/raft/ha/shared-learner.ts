@@ -2,6 +2,18 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import { joinSource, requireReachableMember } from '../../../learner/membership/join-source.ts';
+import {
+  type FindLearnerOptions,
+  findLearner,
+  type LearnerMembership,
+  peersOf,
+  refuseOtherSource,
+  untilMembersAreCurrent,
+  verifySameCluster,
+} from '../../../learner/membership/learner-member.ts';
+import { type LearnerFacts, planLearner } from '../../../learner/membership/learner-plan.ts';
+import { listMembers, removeMember } from '../../../learner/membership/source-members.ts';
 import type { Leadership } from '../../../mirror/ha/leadership.ts';
 import {
   appendPeerUrls,
@@ -11,18 +23,6 @@ import {
   writeLearnerRecord,
 } from '../../../mirror/ha/learner-record.ts';
 import { discover } from '../../../transport/discovery.ts';
-import { joinSource, requireReachableMember } from '../join-source.ts';
-import {
-  type FindLearnerOptions,
-  findLearner,
-  type LearnerMembership,
-  peersOf,
-  refuseOtherSource,
-  untilMembersAreCurrent,
-  verifySameCluster,
-} from '../learner-member.ts';
-import { listMembers, removeMember } from '../source-members.ts';
-import { type LearnerFacts, planLearner } from './learner-plan.ts';
 
 /*
  * Under --ha, the instances take turns at running one learner in the source. They coordinate

@@ -2,10 +2,12 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { pause } from '../../../base/util/pause.ts';
+import { checkpointKey, readCheckpoint } from '../../../checkpoint/checkpoint.ts';
 import { contextOf } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { toBigInt, toId, toNumber } from '../../../etcd/client/int64.ts';
+import type { KeyContent } from '../../../etcd/paging/page-cursor.ts';
 import {
   type CheckOptions,
   type CompareOptions,
@@ -24,8 +26,6 @@ import { buildCheckReport, type CheckReport, Findings } from '../../../mirror/ch
 import { RetryBudget } from '../../../mirror/check/retry-budget.ts';
 import { isSampled } from '../../../mirror/check/sampling.ts';
 import type { Difference } from '../../../mirror/check/types.ts';
-import { checkpointKey, readCheckpoint } from '../../../mirror/writer/checkpoint.ts';
-import type { KeyContent } from '../../../mirror/writer/planner/page-cursor.ts';
 import { keepsForeign } from '../../../mirror/writer/seeding/on-nonempty.ts';
 import type { ClientNode, ZooKeeperClient } from '../client.ts';
 import { isAtOrBelow, isEmptyRoot, leaseOf, pathOf } from '../keys.ts';

@@ -1,15 +1,15 @@
 import { expect, test } from 'vitest';
 import { utf8ToByteString as bytes } from '../../../../src/base/model/bytes.ts';
 import { KeyFilter } from '../../../../src/base/model/key-filter.ts';
-import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
-import { toLong } from '../../../../src/etcd/client/int64.ts';
 import {
   checkpointKey,
   encodeCheckpoint,
   filterHash,
-} from '../../../../src/mirror/writer/checkpoint.ts';
+} from '../../../../src/checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../../../src/checkpoint/types.ts';
+import type { EtcdClient } from '../../../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../../../src/etcd/client/int64.ts';
 import { neededSeeding } from '../../../../src/mirror/writer/seeding/on-nonempty.ts';
-import type { Checkpoint } from '../../../../src/mirror/writer/types.ts';
 
 const PREFIX = bytes('__etcd_syncer__/');
 const filter = new KeyFilter({

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { utf8ToByteString as bytes, EMPTY_BYTES } from '../../../../src/base/model/bytes.ts';
+import type { SeedingMark } from '../../../../src/checkpoint/types.ts';
 import { chooseBase } from '../../../../src/mirror/writer/seeding/seeding-base.ts';
-import type { SeedingMark } from '../../../../src/mirror/writer/types.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
 
 const POSITION = { index: 20, term: 3 };

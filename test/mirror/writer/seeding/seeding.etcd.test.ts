@@ -6,10 +6,10 @@ import {
   utf8ToByteString,
 } from '../../../../src/base/model/bytes.ts';
 import type { AuthState, Change } from '../../../../src/base/model/changes.ts';
+import { encodeCheckpoint } from '../../../../src/checkpoint/checkpoint.ts';
 import { keyFilterOf } from '../../../../src/config/key-filter.ts';
 import { loadConfig } from '../../../../src/config/load.ts';
 import { toPermissions } from '../../../../src/etcd/client/read-auth.ts';
-import { encodeCheckpoint } from '../../../../src/mirror/writer/checkpoint.ts';
 import { UnsavedWrites } from '../../../../src/mirror/writer/seeding/unsaved-writes.ts';
 import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';

@@ -10,7 +10,7 @@ import {
 import { Writer } from '../../../../src/etcd/wire/cursor.ts';
 import { etcdserverpb as pb } from '../../../../src/etcd/wire/generated/rpc.js';
 import { EntryType } from '../../../../src/etcd/wire/types.ts';
-import { newMemberId } from '../../../../src/sources/raft/source-members.ts';
+import { newMemberId } from '../../../../src/learner/membership/source-members.ts';
 import { GrpcError, status } from '../edge/grpc.ts';
 import { PROMOTION_KEY, VERSION } from './applied-state.ts';
 import { encodeDatabase } from './database.ts';

@@ -1,7 +1,7 @@
 import { Condition } from '../../../../src/base/util/condition.ts';
 import { encodeMemberAttrSet } from '../../../../src/etcd/wire/member-attributes.ts';
 import { EntryType, type Message, MessageType } from '../../../../src/etcd/wire/types.ts';
-import { requestId } from '../../../../src/sources/raft/request-id.ts';
+import { requestId } from '../../../../src/learner/membership/request-id.ts';
 import { uint64 } from './database.ts';
 import type { ModelMember } from './member.ts';
 import { modelMessage } from './message.ts';

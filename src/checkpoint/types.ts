@@ -1,0 +1,138 @@
+import type { ByteString } from '../base/model/bytes.ts';
+import type { KeySelection } from '../base/model/key-filter.ts';
+import type { SourceKind } from '../base/model/position.ts';
+
+/**
+ * The value of the checkpoint key at the destination. It records how far replication has got, and
+ * is written in the same transaction as the data.
+ */
+export interface Checkpoint {
+  readonly clusterId: bigint;
+  /** The kind of source that `index` and `term` refer to; undefined means raft. */
+  readonly source?: SourceKind | undefined;
+  readonly index: number;
+  readonly term: number;
+  /** Source revision after `index`. */
+  readonly revision: number;
+  /**
+   * Identifies the process that wrote it. Each process rewrites the checkpoint under its own name
+   * at startup, so that delayed transactions of an earlier one fail.
+   */
+  readonly writer: string;
+  /**
+   * The last entry up to `index` that has a unique request ID (see entryId). A source that was
+   * restored from a backup may reuse indexes and terms, but not this ID.
+   */
+  readonly known?: KnownEntry | undefined;
+  /**
+   * If the next entry with effects had to be split, the number of its parts that are already
+   * written.
+   */
+  readonly partsDone: number;
+  /**
+   * Set while the next entry with effects changes users and roles. That change may be half done,
+   * but the keys are consistent.
+   */
+  readonly isChangingAuth?: true | undefined;
+  /**
+   * Set while the destination matches no single revision of the source. Either a snapshot is being
+   * written to it ("seeding") or, if the mark's index is not beyond the checkpoint's, data may be
+   * missing and everything must be compared.
+   */
+  readonly seeding?: SeedingMark | undefined;
+  /**
+   * The destination revision up to which `failback` has saved the destination's own data, which may
+   * therefore be overwritten. Present until the destination has been seeded.
+   */
+  readonly savedRevision?: number | undefined;
+  /** Set once the destination is promoted. Nothing is replicated to it afterwards. */
+  readonly promoted?: Promoted | undefined;
+  /** Hash of the filter that the destination was written with; see filterHash. */
+  readonly filter?: string | undefined;
+  /**
+   * True if users and roles were not replicated, so the destination's are unrelated to the
+   * position.
+   */
+  readonly skipsAuth?: boolean | undefined;
+  /**
+   * True after --on-nonempty=merge: keys that the source lacks may belong to other writers, and
+   * must be kept.
+   */
+  readonly keepsForeign?: boolean | undefined;
+  /**
+   * When `resync` last accepted a new history of the source, as Unix time in milliseconds;
+   * undefined if it never has. It serves as an epoch; see validateHistory.
+   */
+  readonly history?: number | undefined;
+  /**
+   * Why replication is halted, if the source's history differs, or may differ, from the
+   * destination's.
+   */
+  readonly diverged?: string | undefined;
+  /** The ID of the cluster that `resync` made the source in place of this one. */
+  readonly successor?: bigint | undefined;
+  /**
+   * The member ID of etcd-syncer's learner, once the source's log up to this position contains it.
+   * A restored or rebuilt source does not know that member; see `verifyFormerLearner`.
+   */
+  readonly learnerId?: bigint | undefined;
+  /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
+  readonly upstream?: readonly bigint[] | undefined;
+}
+
+export interface KnownEntry {
+  readonly index: number;
+  readonly id: bigint;
+}
+
+/** Records that replication has ended permanently, and how far the promotion has got. */
+export interface Promoted {
+  /** When replication ended, as Unix time in milliseconds. */
+  readonly atMs: number;
+  /**
+   * True once the destination is known to have every write that the source acknowledged before the
+   * learner was removed.
+   */
+  readonly isComplete: boolean;
+  /** The highest revision that the source may have issued, as far as is known. */
+  readonly highestRevision: number;
+  /**
+   * When the destination was opened to clients, as Unix time in milliseconds; undefined until then.
+   * Lease lifetimes count from this moment.
+   */
+  readonly openMs: number | undefined;
+  /**
+   * A lease used as a stopwatch: it is granted when the destination is opened to clients and never
+   * renewed, so its remaining TTL gives the time since then without trusting a wall clock.
+   */
+  readonly witness?: bigint | undefined;
+  /** The prefixes that were opened to clients, for other pairs that share leases with this one. */
+  readonly keys?: KeySelection | undefined;
+  /** If set, the destination's revision is raised above this before it is opened to clients. */
+  readonly bumpTo: number | undefined;
+  /** Seconds added to each lease's TTL, to give its owner time to switch to the destination. */
+  readonly leaseGrace: number;
+  /**
+   * Time limit in seconds for recreating leases before the destination is opened to clients;
+   * undefined means the default.
+   */
+  readonly leaseLimit?: number | undefined;
+  /** True once the leases that no client renewed in time have been revoked. */
+  readonly areLeasesSettled: boolean;
+}
+
+/**
+ * The progress of seeding, that is, of writing a snapshot to the destination. `index` and `term`
+ * are the snapshot's.
+ */
+export interface SeedingMark {
+  readonly index: number;
+  readonly term: number;
+  /** Destination keys up to and including this one match the snapshot; '' if none do yet. */
+  readonly reached: ByteString;
+  /**
+   * What the snapshot is compared with: the local copy of the source as of the checkpoint, or the
+   * keys read from the destination.
+   */
+  readonly base: 'state' | 'destination';
+}

@@ -1,0 +1,82 @@
+import { constants } from 'node:fs';
+import { copyFile, open, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import type { IdentifiedSource } from '../base/model/source-identity.ts';
+import type { PendingSnapshot, PendingSnapshots } from '../storage/snapshot/pending-snapshots.ts';
+import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
+import { SnapshotFile, type SnapshotMeta } from '../storage/snapshot/snapshot-file.ts';
+
+/**
+ * A snapshot file that passed verification. The operator supplied it, or it was just saved from the
+ * source.
+ */
+export interface VerifiedSnapshot extends PendingSnapshot {
+  readonly meta: SnapshotMeta;
+}
+
+/**
+ * Verifies a snapshot file, so that a damaged one is rejected before any of its data is used.
+ *
+ * @param decodesRows true if the caller will itself decode every row before it uses any. If the file
+ *   has a valid trailing hash, the row-by-row pass is then skipped here.
+ */
+export async function verifySnapshotFile(
+  path: string,
+  logger: Logger,
+  decodesRows = false,
+): Promise<VerifiedSnapshot> {
+  await using file = await SnapshotFile.open(path);
+  const { meta } = file;
+  const { index, term, revision, hasHash } = meta;
+  const counts = decodesRows && hasHash ? undefined : await file.verify();
+  const { rows, leases } = counts ?? {};
+  logger.info({ index, term, revision, rows, leases, hash: hasHash }, 'verified the snapshot');
+  const position = { index, term };
+  const keyPages = counts && (await file.keyPages());
+  return { position, file: path, membership: undefined, rows: rows ?? 0, keyPages, meta };
+}
+
+/**
+ * Returns the ID of the cluster that a snapshot was taken from, which must be the source. Throws
+ * SNAPSHOT_FOREIGN if the two have no member in common.
+ */
+export function clusterIdOfSnapshot(
+  { membership }: SnapshotMeta,
+  { clusterId, memberIds }: IdentifiedSource,
+): bigint {
+  if (memberIds.some(id => membership.members.has(id))) return clusterId;
+  const text =
+    memberIds.length === 0
+      ? 'the source does not list its members, so the snapshot cannot be matched to it: give its ID with --cluster-id'
+      : 'the snapshot and the source have no member in common';
+  throw new SyncerError('SNAPSHOT_FOREIGN', text);
+}
+
+/**
+ * Puts a snapshot where `run` expects snapshots from the leader, so that the next `run` loads it.
+ * Throws DATA_DIR on failure.
+ */
+export async function stageSnapshot(
+  snapshots: PendingSnapshots,
+  { file, position, membership, rows, keyPages }: VerifiedSnapshot,
+): Promise<void> {
+  const staged = join(snapshots.dir, `${RECEIVING_PREFIX}${position.index}.db`);
+  try {
+    if (dirname(file) === snapshots.dir) await rename(file, staged);
+    // Uses a copy-on-write clone if the file system supports it.
+    else await copyFile(file, staged, constants.COPYFILE_FICLONE);
+    const copy = await open(staged, 'r+');
+    try {
+      await copy.chmod(0o600);
+      await copy.sync();
+    } finally {
+      await copy.close();
+    }
+    await snapshots.add(staged, position, membership, rows, keyPages);
+  } catch (error) {
+    await rm(staged, { force: true });
+    throw new SyncerError('DATA_DIR', `${staged}: ${errorText(error)}`, {}, { cause: error });
+  }
+}

@@ -1,0 +1,483 @@
+import { defaultReading } from '../../apply/readings.ts';
+import type { SourceProfile } from '../../apply/types.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { RunContext } from '../../config/context.ts';
+import { Learner } from '../../raft/learner.ts';
+import { PolledProgress } from '../../server/status/polled-progress.ts';
+import { detectLostHistory } from '../../storage/data-dir/divergence.ts';
+import { identityOf } from '../../storage/data-dir/identity.ts';
+import type { VersionEra } from '../../storage/data-dir/known-versions.ts';
+import type { Storage } from '../../storage/data-dir/storage.ts';
+import type { TimestampFile } from '../../storage/data-dir/timestamp-file.ts';
+import { dialedMembers } from '../../transport/dialed-members.ts';
+import { Transport } from '../../transport/transport.ts';
+import { waitForLearnerLoss } from '../membership/learner-loss.ts';
+import { findLearner, type LearnerMembership, peersOf } from '../membership/learner-member.ts';
+import type { SourceAccess } from '../membership/source-access.ts';
+import { hashPasswords } from './hash-passwords.ts';
+import { LearnerWatch } from './learner-watch.ts';
+import { askMember } from './member-answers.ts';
+import { PeerTracker } from './peer-tracker.ts';
+import { Publisher } from './publisher.ts';
+import { RaftEvents } from './raft-events.ts';
+import { RaftNode } from './raft-node.ts';
+import { ReadIndex } from './read-index.ts';
+import { SnapshotGuard, snapshotRefused } from './snapshot-guard.ts';
+import { SnapshotIntake } from './snapshot-intake.ts';
+import { SourceVersions } from './source-versions.ts';
+
+const READ_INDEX_TIMEOUT_MS = 60_000;
+/** Time for the source to elect a leader with the promoted learner's vote, and then remove it. */
+const REMOVAL_MS = 15_000;
+
+export interface SourceLinkOptions {
+  readonly membership: LearnerMembership;
+  readonly source: SourceAccess;
+  readonly storage: Storage;
+  /** Path at which to save a snapshot from the leader as a backup file. */
+  readonly snapshotOut: string | undefined;
+  /** Cancels requests to the source. */
+  readonly signal: AbortSignal;
+  /** True once the destination has everything that was committed before this start. */
+  readonly isCaughtUp: () => boolean;
+  readonly onCommitted: (commit: number) => void;
+  /**
+   * Called when more entries have been fsynced. Setting it also removes the pause between fsyncs.
+   */
+  readonly onDurable?: () => void;
+  /** Called when the leader reports its commit index; see `leaderCommit`. */
+  readonly onLeaderCommit: () => void;
+  /**
+   * The destination's record of the last entry written to it; undefined until this process has read
+   * it and recorded itself there as the writer. Replica mode has no such record.
+   */
+  readonly checkpoint: (() => Checkpoint | undefined) | undefined;
+  /** Selects members that are not servers, and so are neither dialed nor counted. */
+  readonly isIgnored?: (member: Member) => boolean;
+  /** Called when a snapshot is ready to be loaded. */
+  readonly onSnapshot: () => void;
+  /** Called when a snapshot contains v2 keys. */
+  readonly onV2Keys: () => void;
+  /** Called when an append is dropped because the log is full. */
+  readonly onLogFull: () => void;
+  /** Called when the learner is promoted to voter. It then removes itself. */
+  readonly onPromoted?: (() => void) | undefined;
+  /** Called on a fatal error. This learner will receive no more entries. */
+  readonly onFailed: (error: SyncerError) => void;
+}
+
+/**
+ * The learner's connection to the source, in both mirror and replica mode. It wires together the
+ * raft state machine, the local log and the peer transport, and tracks the source's members and
+ * their versions. Committed entries end up in the log, where everything downstream reads them.
+ *
+ * "Promoted" in this file means that the learner was made a voter by mistake, and is unrelated to
+ * promoting the destination. `options.membership` is the learner's own identity, whereas
+ * `storage.state.membership` describes the whole source cluster.
+ */
+export class SourceLink {
+  readonly learner: Learner;
+  readonly node: RaftNode;
+  readonly transport: Transport;
+  readonly leaderCommit: PolledProgress;
+  /** undefined without --publish-name. */
+  readonly publisher: Publisher | undefined;
+  readonly #context: RunContext;
+  readonly #options: SourceLinkOptions;
+  readonly #peers: PeerTracker;
+  readonly #versions: SourceVersions;
+  readonly #membershipWatch: LearnerWatch;
+  readonly #readIndex: ReadIndex;
+  readonly #events: RaftEvents;
+  readonly #snapshotIntake: SnapshotIntake;
+  /** Aborts a snapshot transfer that would fill the source's quota, and backs off repeated ones. */
+  readonly #snapshotGuard: SnapshotGuard;
+  readonly #lastCaughtUp: TimestampFile;
+  /** True if the learner needs a snapshot, but the leader cannot connect to send it. */
+  #isSnapshotBlocked = false;
+  #savingPeers: Promise<void> = Promise.resolve();
+  readonly #startedMs = performance.now();
+  #lastMessageMs: number | undefined;
+  /** When part of an append last arrived. */
+  #arrivedMs = Number.NEGATIVE_INFINITY;
+  #publishing: Promise<void> | undefined;
+
+  constructor(context: RunContext, options: SourceLinkOptions) {
+    const { config, logger, errors } = context;
+    const { membership, storage, signal, onFailed } = options;
+    const { log } = storage;
+    this.#context = context;
+    this.#options = options;
+    // Entries confirmed by the destination are committed, even if the log's commit index never
+    // reached the disk.
+    const commit = Math.max(log.hardState.commit, storage.state.confirmed.index);
+    this.learner = new Learner({
+      id: membership.memberId,
+      terms: log.terms,
+      hardState: { ...log.hardState, commit },
+      electionTimeoutMs: config.sourceElectionTimeout * 1_000,
+    });
+    this.#peers = new PeerTracker(
+      membership,
+      ({ index }) => defaultReading(this.profileAt(index).readings).semantics,
+      () => storage.state.membership.removed,
+      options.isIgnored,
+    );
+    this.#versions = new SourceVersions(context, {
+      voters: () => this.voters,
+      // When the members' versions change, this index separates the entries of the previous
+      // versions from those of the new ones. Entries that arrive while the ReadIndex request is in
+      // flight may already have been applied with the previous versions, so it must cover them too.
+      sourceIndex: async () => {
+        const index = await this.awaitReadIndex();
+        return index === undefined ? undefined : Math.max(index, this.node.commit);
+      },
+      onUnsupported: onFailed,
+      onWarning: error => {
+        logger.warn({ code: error.code }, errors.record(error).message);
+      },
+    });
+    this.transport = this.#buildTransport();
+    this.node = new RaftNode({
+      learner: this.learner,
+      log,
+      send: messages => this.transport.send(messages),
+      maxLogBytes: config.logMaxSize,
+      isVoter: () => this.#membershipWatch.isPromoted,
+      now: () => performance.now(),
+      hashPasswords,
+      checkpoint: options.checkpoint,
+      events: {
+        onCommit: options.onCommitted,
+        onDurable: options.onDurable,
+        onConfChange: entry => this.#membershipWatch.handleConfChange(entry),
+        onEvent: event => this.#events.handle(event),
+        onLogFull: options.onLogFull,
+        onFailed: error => onFailed(toSyncerError(error)),
+      },
+    });
+    this.#membershipWatch = new LearnerWatch({
+      memberId: membership.memberId,
+      learner: this.learner,
+      peers: this.#peers,
+      propose: message => this.node.propose(message),
+      report: error => {
+        errors.report(error);
+        options.onPromoted?.();
+      },
+      onEnd: onFailed,
+      onPeers: () => this.#updatePeers(),
+    });
+    this.#readIndex = new ReadIndex(
+      this.learner,
+      message => this.node.propose(message),
+      () => this.hasLeaderContact,
+    );
+    this.#lastCaughtUp = config.dataDir.lastCaughtUp;
+    this.leaderCommit = new PolledProgress({
+      ask: (timeoutMs, abortSignal) => this.readIndex(timeoutMs, abortSignal),
+      commit: () => this.node.commit,
+      onAnswer: () => this.#handleLeaderCommit(),
+      signal,
+    });
+    this.#events = new RaftEvents(context, {
+      lastIndex: () => log.lastIndex,
+      isDialed: () => this.transport.isDialed,
+      onLeader: leader => this.transport.setLeader(leader),
+      readIndex: this.#readIndex,
+      signal,
+      onFailed,
+    });
+    this.#snapshotIntake = new SnapshotIntake({
+      pending: storage.snapshots,
+      node: this.node,
+      readIndex: this.#readIndex,
+      signal,
+      logger,
+      backupPath: options.snapshotOut,
+      onPending: members => {
+        this.#peers.replace(members);
+        this.#updatePeers();
+        options.onSnapshot();
+      },
+      onV2Keys: options.onV2Keys,
+      onFailed,
+    });
+    this.#snapshotGuard = new SnapshotGuard({
+      sizes: options.source.sizes,
+      members: () => this.#peers.others,
+      committed: () => Math.max(this.node.commit, this.leaderCommit.index),
+      received: () => this.node.received,
+      untilReceived: (index, timeoutMs, abortSignal) =>
+        this.node.untilReceived(index, timeoutMs, abortSignal),
+      arrivedMs: () => this.#arrivedMs,
+      readCommitIndex: timeoutMs => this.readIndex(timeoutMs, signal),
+      signal,
+      msSinceCaughtUp: () => this.leaderCommit.msSinceCaughtUp,
+      report: error => errors.report(error),
+    });
+    this.publisher = config.publishName ? this.#buildPublisher() : undefined;
+  }
+
+  /** Milliseconds since the last message from the source; undefined before the first. */
+  get silentMs(): number | undefined {
+    return this.#lastMessageMs === undefined ? undefined : performance.now() - this.#lastMessageMs;
+  }
+
+  /**
+   * Milliseconds since the last message, or since the start if there has been none; 0 once
+   * stopping. Streams from members other than the leader carry no messages.
+   */
+  get waitingMs(): number {
+    if (this.#options.signal.aborted) return 0;
+    return performance.now() - (this.#lastMessageMs ?? this.#startedMs);
+  }
+
+  /** All other members of the source. */
+  get members(): readonly Member[] {
+    return this.#peers.others;
+  }
+
+  /** The same members, for outbound connections: --source-peers precede their advertised URLs. */
+  get dialedMembers(): readonly Member[] {
+    return this.#dialed(this.members);
+  }
+
+  /** True if a message has arrived within the source's election timeout. */
+  get hasLeaderContact(): boolean {
+    const timeoutMs = this.#context.config.sourceElectionTimeout * 1_000;
+    return (this.silentMs ?? Number.POSITIVE_INFINITY) < timeoutMs;
+  }
+
+  /** The current number of voters. */
+  get voters(): number {
+    return this.#peers.voters;
+  }
+
+  /** The members' etcd versions; empty until the first member answers. */
+  get versions(): readonly string[] {
+    return this.#versions.known;
+  }
+
+  /** The members' previous versions. */
+  get versionEras(): readonly VersionEra[] {
+    return this.#versions.eras;
+  }
+
+  /**
+   * Returns the facts, such as the members' etcd versions at the time, that determine what the
+   * entry at `index` did.
+   */
+  profileAt(index: number): SourceProfile {
+    const { clusterVersion } = this.#options.storage.state.membership;
+    return this.#versions.profileAt(index, clusterVersion);
+  }
+
+  /** Starts participating in raft. */
+  async start(signal: AbortSignal): Promise<void> {
+    const { membership } = this.#options;
+    await this.#versions.load();
+    await this.node.start();
+    await this.transport.start(this.dialedMembers, signal);
+    this.#updatePeers();
+    if (membership.isVoter) this.#membershipWatch.handlePromoted();
+    this.#publishing = this.publisher?.run(this.#options.signal);
+    void this.leaderCommit.run();
+    void this.#failOnLearnerLoss();
+  }
+
+  /** Reads the source's current commit index. Returns undefined on timeout. */
+  async readIndex(timeoutMs: number, signal: AbortSignal): Promise<number | undefined> {
+    return await this.#readIndex.request(timeoutMs, signal);
+  }
+
+  /** Like `readIndex`, but retries indefinitely. Returns undefined if the link stops first. */
+  async awaitReadIndex(): Promise<number | undefined> {
+    const { signal } = this.#options;
+    while (!signal.aborted) {
+      const index = await this.readIndex(READ_INDEX_TIMEOUT_MS, signal);
+      if (index !== undefined) return index;
+    }
+    return undefined;
+  }
+
+  /**
+   * Calls `onFailed` if the source turns out not to have committed entry `index`, which the
+   * destination has.
+   */
+  async verifyHistory(index: number): Promise<void> {
+    const { signal, onFailed } = this.#options;
+    const ask = (): Promise<number | undefined> => this.awaitReadIndex();
+    const lost = await detectLostHistory(index, ask, signal).catch(() => undefined);
+    if (lost !== undefined) onFailed(lost);
+  }
+
+  /**
+   * Proposes the learner's removal through raft rather than the client API. Returns false if the
+   * removal was not observed in time.
+   */
+  async leave(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
+    return await this.#membershipWatch.leave(timeoutMs, signal);
+  }
+
+  /** Stops the link. Abort the signal in the options first. */
+  async stop(): Promise<void> {
+    // Whatever the reason for stopping, a promoted learner must leave first: it counts towards the
+    // quorum until it is removed.
+    if (this.#membershipWatch.isPromoted)
+      await this.leave(REMOVAL_MS, new AbortController().signal);
+    await this.transport.stop();
+    await this.#publishing;
+    await this.#versions.idle();
+    await this.#savingPeers;
+    await this.node.stop();
+    // Stop these two last, because until now raft could still send them an event that starts a
+    // timer.
+    this.#membershipWatch.stop();
+    this.#events.stop();
+  }
+
+  #handleLeaderCommit(): void {
+    const { errors } = this.#context;
+    const { membership, onLeaderCommit } = this.#options;
+    const { msSinceCaughtUp, isMissing } = this.leaderCommit;
+    if (msSinceCaughtUp !== undefined)
+      this.#lastCaughtUp.record(msSinceCaughtUp, this.leaderCommit.rate);
+    // `isMissing`: entries that the leader has committed are not arriving. `isServing`: a member has
+    // an inbound connection to the peer port, so a snapshot could get through.
+    const wasBlocked = this.#isSnapshotBlocked;
+    this.#isSnapshotBlocked = isMissing && !this.transport.isServing;
+    if (this.#isSnapshotBlocked && wasBlocked) errors.record(notDialed(membership));
+    else if (this.#isSnapshotBlocked) errors.report(notDialed(membership));
+    onLeaderCommit();
+  }
+
+  async #failOnLearnerLoss(): Promise<void> {
+    const { config, logger } = this.#context;
+    const { membership, source, signal, onFailed } = this.#options;
+    const { name } = config;
+    const { memberId, clusterId, peerUrls: advertiseUrls } = membership;
+    const sourceOptions = { http: source.http, source: source.client, clusterId };
+    const lost = await waitForLearnerLoss({
+      memberId,
+      find: () =>
+        findLearner({
+          ...sourceOptions,
+          sourcePeers: config.sourcePeers,
+          advertiseUrls,
+          name,
+          join: false,
+          signal,
+          logger,
+        }),
+      silentMs: () => this.silentMs,
+      signal,
+    });
+    if (lost !== undefined) onFailed(lost);
+  }
+
+  #updatePeers(): void {
+    const { others } = this.#peers;
+    this.transport.setPeers(this.#dialed(others));
+    this.#savingPeers = this.#savingPeers.then(() => this.#savePeers(others));
+  }
+
+  #dialed(others: readonly Member[]): readonly Member[] {
+    return dialedMembers(others, this.#context.config.sourcePeers);
+  }
+
+  /**
+   * Stores the members' peer URLs for the next start. If the learner has been made a voter by then,
+   * the source may have no leader without its vote, and so be unable to list its members.
+   */
+  async #savePeers(others: readonly Member[]): Promise<void> {
+    const { config, logger } = this.#context;
+    const { membership } = this.#options;
+    try {
+      await config.dataDir.identity.write(identityOf({ ...membership, others }));
+    } catch (error) {
+      logger.warn({ reason: errorText(error) }, "could not save the members' peer URLs");
+    }
+  }
+
+  #buildTransport(): Transport {
+    const { config, logger, errors } = this.#context;
+    const { membership, source, storage } = this.#options;
+    const lastContact = config.dataDir.lastContact;
+    return new Transport({
+      identity: membership,
+      listenUrls: config.listenPeerUrls,
+      snapshotDir: storage.snapshots.dir,
+      http: source.http,
+      tls: source.peerTls,
+      allowedPeers: {
+        commonNames: config.peerCertAllowedCn,
+        hostnames: config.peerCertAllowedHostname,
+      },
+      logger,
+      isCongested: () => this.node.isDiskBehind,
+      onRetry: error => errors.record(error),
+      findPeers: () => peersOf({ source: source.client, sourcePeers: config.sourcePeers }),
+      events: {
+        onMessage: message => {
+          this.#lastMessageMs = performance.now();
+          lastContact.record();
+          this.node.receive(message);
+          this.#context.history?.noteContact(this.leaderCommit.msSinceCaughtUp);
+        },
+        onPartialAppend: () => {
+          this.#arrivedMs = performance.now();
+          this.learner.markPartialAppend(this.#arrivedMs);
+        },
+        onAppendsLost: from => this.learner.appendsLost(from),
+        onSnapshot: (message, file) => this.#snapshotIntake.accept(message, file),
+        onSnapshotStarted: transfer => void this.#snapshotGuard.watch(transfer),
+        onSnapshotAccepted: () => this.#snapshotGuard.waitForBacklog(),
+        onSnapshotRefused: (error, waitMs) => {
+          this.node.ignoreLeader(waitMs);
+          if (error !== undefined) errors.report(snapshotRefused(error, waitMs));
+        },
+        onRemoved: by => this.#membershipWatch.removedBy(by),
+        onDuplicateId: () =>
+          errors.report(
+            new SyncerError(
+              'SEAT_STOLEN',
+              "the learner's streams keep being replaced; another process may be using its member ID",
+            ),
+          ),
+        onUntrustedPeer: error => void errors.record(error),
+        onNotDialed: () => errors.report(notDialed(membership)),
+        onVersions: versions => this.#versions.update([...versions.values()]),
+        onMembers: members => this.#membershipWatch.handleMemberList(members),
+      },
+    });
+  }
+
+  #buildPublisher(): Publisher {
+    const { config, logger, errors } = this.#context;
+    const { membership, source, storage, isCaughtUp } = this.#options;
+    return new Publisher({
+      memberId: membership.memberId,
+      name: config.name,
+      logger,
+      isReady: () =>
+        isCaughtUp() && !this.#membershipWatch.isPromoted && this.learner.leader !== 0n,
+      commit: () => this.node.commit,
+      // The last entry applied to the local state. The destination may not have confirmed it yet.
+      resolved: () => storage.state.resolved.index,
+      membership: () => storage.state.membership,
+      others: () => this.#peers.others,
+      ask: member => askMember(source.http, membership.clusterId, member),
+      propose: data => this.node.propose(this.learner.proposals.propose(data)),
+      report: error => errors.report(error),
+      now: () => performance.now(),
+    });
+  }
+}
+
+function notDialed({ peerUrls }: LearnerMembership): SyncerError {
+  const text = `no source member can connect to the learner's peer URL ${peerUrls.join(', ')}`;
+  return new SyncerError('PEER_NOT_DIALED', text);
+}

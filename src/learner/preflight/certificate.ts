@@ -1,0 +1,94 @@
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { isIP } from 'node:net';
+import { type Finding, failed, ok, warning } from '../../base/errors/finding.ts';
+import {
+  describeUsageRestriction,
+  isValidForClientAddress,
+} from '../../base/tls/own-certificate.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { certificatesOf, findExpiredCertificates, subjectOf } from '../../base/tls/tls-files.ts';
+import type { LearnerConfig } from '../../config/options/learner.ts';
+import type { SourceConfig } from '../../config/options/source.ts';
+import { urlOf } from '../../etcd/client/endpoints.ts';
+import { peerCertificateError } from '../membership/peer-certificate.ts';
+
+const CHECK = 'peer certificate';
+/** Connecting a UDP socket to find the local address requires a port. Nothing is sent to it. */
+const ANY_PORT = 9;
+
+/**
+ * Checks that members will accept the peer certificate. Only inspects the file; no member is
+ * contacted.
+ */
+export async function checkPeerCertificate(
+  config: SourceConfig & LearnerConfig,
+  tls: TlsSource,
+): Promise<readonly Finding[]> {
+  const { peerCertFile: file } = config;
+  const { cert } = tls.material;
+  if (file === undefined || cert === undefined) return [];
+  const [certificate] = certificatesOf(cert, file);
+  if (certificate === undefined) return [];
+  const description = `the certificate in ${file} (${subjectOf(certificate)})`;
+  const [expired] = findExpiredCertificates({ cert: file }, tls.material, Date.now());
+  if (expired !== undefined) {
+    const text = `${description} is only valid from ${expired.from} until ${expired.until}`;
+    return [failed(CHECK, 'TLS_EXPIRED', text)];
+  }
+  const problem = peerCertificateError(config, tls);
+  if (problem !== undefined) return [failed(CHECK, problem.code, problem.message)];
+  const limit = describeUsageRestriction(certificate);
+  if (limit !== undefined) {
+    return [
+      warning(
+        CHECK,
+        'TLS_REFUSED',
+        `${description} ${limit}: members that require a client certificate will reject it`,
+      ),
+    ];
+  }
+  const localAddress = await outgoingAddress(config);
+  if (localAddress !== undefined && !(await isValidForClientAddress(certificate, localAddress))) {
+    const text = `${description} does not include this host's outgoing address ${localAddress}: members will close the connection, unless they see a different address`;
+    return [warning(CHECK, 'TLS_REFUSED', text)];
+  }
+  return [
+    ok(CHECK, `${description} is valid for server and client use until ${certificate.validTo}`),
+  ];
+}
+
+/**
+ * Returns the local address of connections to the source, or undefined if it cannot be determined.
+ */
+async function outgoingAddress({
+  sourcePeers,
+  sourceEndpoints,
+}: SourceConfig & LearnerConfig): Promise<string | undefined> {
+  const [first] = [...sourcePeers, ...sourceEndpoints];
+  if (first === undefined) return undefined;
+  const host = new URL(urlOf(first)).hostname.replace(/^\[|\]$/g, '');
+  const socket = createSocket(isIP(host) === 6 ? 'udp6' : 'udp4');
+  try {
+    socket.connect(ANY_PORT, host);
+    await once(socket, 'connect');
+    return socket.address().address;
+  } catch {
+    // Later checks report an unresolvable name or a missing route.
+    return undefined;
+  } finally {
+    socket.close();
+  }
+}
+
+/**
+ * Warns if certificates are configured but the peer port does not use TLS. This is not an error: a
+ * proxy may terminate TLS, and the certificate is also used for outgoing connections to members.
+ */
+export function checkPeerPort(config: LearnerConfig): readonly Finding[] {
+  const { peerCertFile, peerTrustedCaFile, listenPeerUrls } = config;
+  const file = peerCertFile ?? peerTrustedCaFile;
+  if (file === undefined || listenPeerUrls.some(url => url.startsWith('https:'))) return [];
+  const text = `${listenPeerUrls.join(', ')} does not use TLS or authenticate its clients, although ${file} is configured`;
+  return [warning('peer port', 'PEER_PORT_PLAIN', text)];
+}

@@ -1,0 +1,64 @@
+import { createServer, type Server } from 'node:net';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { errorText, systemCode } from '../../base/errors/errors.ts';
+import { type Finding, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { Condition } from '../../base/util/condition.ts';
+
+/** The default check name, and the code to report if no member connects. */
+const SOURCE_CHECK = { check: 'source reaches us', code: 'PEER_NOT_DIALED' } as const;
+/**
+ * Members redial an unreachable learner ten times a second, and their prober does so every five
+ * seconds.
+ */
+const WAIT_MS = 5_000;
+
+/**
+ * Checks that members of the source, or of the standby in replica mode, can reach the peer port.
+ * Listens briefly and records the addresses that connect. Each connection is closed immediately, so
+ * the members still see the peer as down.
+ */
+export async function checkInbound(
+  listenUrls: readonly string[],
+  advertised: string,
+  isMember: boolean,
+  signal: AbortSignal,
+  { check, code }: { readonly check: string; readonly code: ErrorCode } = SOURCE_CHECK,
+): Promise<Finding> {
+  if (!isMember) {
+    return unknown(check, `members will only connect to ${advertised} once the learner is added`);
+  }
+  const addresses = new Set<string>();
+  const dialed = new Condition();
+  const onDialed = (address: string): void => {
+    addresses.add(address);
+    dialed.notify();
+  };
+  const servers: Server[] = [];
+  try {
+    for (const url of listenUrls) servers.push(await listen(new URL(url), onDialed));
+    await dialed.until(() => addresses.size > 0, { signal, timeoutMs: WAIT_MS });
+  } catch (error) {
+    if (systemCode(error) !== 'EADDRINUSE') throw error;
+    const text = `the peer port is in use, which is expected while \`run\` is running: check the streams in \`status\` instead (${errorText(error)})`;
+    return unknown(check, text);
+  } finally {
+    for (const server of servers) server.close();
+  }
+  if (addresses.size === 0) {
+    return warning(check, code, `no member connected to ${advertised} within ${WAIT_MS / 1_000} s`);
+  }
+  return ok(check, `${[...addresses].join(', ')} connected to ${advertised}`);
+}
+
+async function listen(url: URL, onDialed: (address: string) => void): Promise<Server> {
+  const server = createServer(socket => {
+    if (socket.remoteAddress !== undefined) onDialed(socket.remoteAddress);
+    socket.destroy();
+  });
+  const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
+  await new Promise<void>((resolve, reject) => {
+    server.once('error', reject);
+    server.listen(port, url.hostname.replace(/^\[|\]$/g, ''), resolve);
+  });
+  return server;
+}

@@ -1,0 +1,93 @@
+import { collectFindings, type Finding } from '../../base/errors/finding.ts';
+import type { SourceIdentity } from '../../base/model/source-identity.ts';
+import { advertiseUrls } from '../../config/own-urls.ts';
+import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
+import { checkSnapshotSpace } from '../../preflight/host.ts';
+import { checkMembers, checkV2Keys } from '../../preflight/members.ts';
+import type { SourcePreflightOptions } from '../../preflight/options.ts';
+import { serversOfSource } from '../../server/status/certificate-watch.ts';
+import type { ClusterView } from '../../transport/discovery.ts';
+import { openSource, type SourceAccess } from '../membership/source-access.ts';
+import { ownMember } from '../membership/source-members.ts';
+import { checkPeerCertificate, checkPeerPort } from './certificate.ts';
+import { checkInbound } from './inbound.ts';
+import {
+  checkDataDirIdentity,
+  checkLearner,
+  checkManager,
+  checkSourcePermissions,
+  describeSource,
+} from './source.ts';
+import { checkSourceSpace, readSizes } from './source-space.ts';
+
+/**
+ * Checks that etcd-syncer can join the source as a learner and remain one. Throws only if
+ * `openSource` fails; every other problem is yielded as a finding.
+ */
+export async function* raftPreflight(
+  options: SourcePreflightOptions,
+): AsyncGenerator<Finding, SourceIdentity | undefined> {
+  const { config, signal } = options;
+  yield* checkPeerPort(config);
+  const source = await openSource(options);
+  const close = (): void => source.close();
+  // Closing the source fails in-flight requests immediately.
+  signal.addEventListener('abort', close);
+  try {
+    yield* await collectFindings('peer certificate', () =>
+      checkPeerCertificate(config, source.peerTls),
+    );
+    return yield* checkSourceCluster(options, source);
+  } finally {
+    signal.removeEventListener('abort', close);
+    close();
+  }
+}
+
+/** Returns the source's identity, or undefined if it does not answer. */
+async function* checkSourceCluster(
+  { config, logger, signal, isStandalone }: SourcePreflightOptions,
+  source: SourceAccess,
+): AsyncGenerator<Finding, SourceIdentity | undefined> {
+  let view: ClusterView | undefined;
+  yield* await collectFindings('source', async () => {
+    view = await describeSource(config, source);
+    return [];
+  });
+  if (view === undefined || signal.aborted) return undefined;
+  const cluster = view;
+  const voters = cluster.members.filter(({ isLearner }) => !isLearner);
+  // One reachable URL is enough. If a member has none, the check reports each.
+  const chosen = voters.map(member => source.http.urlOf(member).catch(() => member.peerUrls));
+  const urls = (await Promise.all(chosen)).flat();
+  yield* await collectFindings('source members', () =>
+    checkMembers('source', urls, source.peerTls, signal),
+  );
+  yield* await collectFindings('source certificates', () =>
+    checkServerCertificates('source', serversOfSource(config, urls)),
+  );
+  const learnerFinding = checkLearner(config, cluster);
+  yield learnerFinding;
+  yield* await collectFindings('data directory', () => checkDataDirIdentity(config, cluster));
+  yield* await collectFindings('source rights', () =>
+    checkSourcePermissions(config, source.client),
+  );
+  // Skip this check if the source user may not read the keys.
+  yield* await checkManager(source.client).catch(() => []);
+  yield* await collectFindings('source v2 API', () => checkV2Keys(config, logger, signal));
+  yield* await collectFindings('source space', () =>
+    checkSourceSpace(source.sizes, cluster.members, signal),
+  );
+  yield* await collectFindings('snapshot space', async () => {
+    const [largest] = await readSizes(source.sizes, cluster.members);
+    return largest === undefined ? [] : await checkSnapshotSpace(config, largest.bytes);
+  });
+  const ownUrls = advertiseUrls(config);
+  const ownLearner = ownMember(cluster.members, ownUrls);
+  if (isStandalone) {
+    yield* await collectFindings('source reaches us', () =>
+      checkInbound(config.listenPeerUrls, ownUrls.join(', '), ownLearner !== undefined, signal),
+    );
+  }
+  return { clusterId: cluster.clusterId, learnerId: ownLearner?.id };
+}

@@ -1,0 +1,51 @@
+import { formatBytes } from '../base/util/units.ts';
+import type { Context } from '../config/context.ts';
+import { openSourceClient } from '../config/source-client.ts';
+import { DatabaseSizes } from '../download/database-sizes.ts';
+import { saveSnapshot } from '../download/save-snapshot.ts';
+import { toNumber } from '../etcd/client/int64.ts';
+import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
+import type { RecordedLog } from '../history/record/log-tap.ts';
+import type { Storage } from '../storage/data-dir/storage.ts';
+import { minLeaseTtlOf } from './node/source-versions.ts';
+
+const STALLED_MS = 60_000;
+
+/** Describes a learner's log and its source to the history. */
+export function recordedLog(context: Context, storage: Storage, clusterId: bigint): RecordedLog {
+  const { config } = context;
+  const download: RecordedLog['download'] = async (dir, maxBytes, signal) => {
+    if (config.sourceEndpoints.length === 0)
+      throw new Error('its first base is a snapshot of the source, which needs --source-endpoints');
+    using client = await openSourceClient(context, { clusterId });
+    const { dbSize } = await tryEachEndpoint(config.sourceEndpoints, () => client.status());
+    if (toNumber(dbSize) > maxBytes) {
+      const text = `the source's database has ${formatBytes(toNumber(dbSize))}, but --log-max-size and the free disk space allow for ${formatBytes(maxBytes)}`;
+      throw new Error(text);
+    }
+    const sizes = await DatabaseSizes.open(context);
+    const stalled = new AbortController();
+    const onStalled = (): void =>
+      stalled.abort(new Error('the source stopped sending its snapshot'));
+    const timer = setTimeout(onStalled, STALLED_MS);
+    try {
+      return await saveSnapshot({
+        client,
+        sizes,
+        dir,
+        onProgress: () => timer.refresh(),
+        signal: AbortSignal.any([signal, stalled.signal]),
+      });
+    } finally {
+      clearTimeout(timer);
+      sizes.close();
+    }
+  };
+  return {
+    ...storage,
+    clusterId,
+    minLeaseTtl: minLeaseTtlOf(config),
+    versions: async () => (await config.dataDir.sourceVersions.read())?.now ?? [],
+    download,
+  };
+}

@@ -1,0 +1,146 @@
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { orAborted } from '../base/util/or-aborted.ts';
+import { required } from '../base/util/required.ts';
+import type { Context } from '../config/context.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
+import { LOGIN_RETRY_MS, openSourceClient } from '../config/source-client.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../etcd/client/grpc-errors.ts';
+import { toId } from '../etcd/client/int64.ts';
+import { keysUnder } from '../etcd/client/prefix.ts';
+import type { OldSourceStatus } from '../server/status/old-source-status.ts';
+import { ChangeSaver } from './change-saver.ts';
+import { Journal, type JournalScope } from './journal.ts';
+import type { Observation, OldSourceObserver } from './monitor.ts';
+import { type Probe, probe } from './probe.ts';
+
+const POLL_MS = 1_000;
+/** etcd serves a watch that is behind at this interval. */
+const CATCH_UP_MS = 100;
+const REMOVAL_RETRY_MS = 30_000;
+
+/** What a mode knows about the source that its promotion has left behind. */
+export interface OldSource extends JournalScope {
+  readonly isCurrent: () => boolean;
+  /** True if the promoted cluster is replicated to it, by whichever process. */
+  readonly isStandby: (client: EtcdClient) => Promise<boolean>;
+  /** The learner to remove; undefined if there is none, or it must stay for now. */
+  readonly staleLearner: () => bigint | undefined;
+}
+
+/** Probes an etcd cluster, saves its changes, and removes etcd-syncer's learner from it. */
+export class EtcdObserver implements OldSourceObserver {
+  readonly #context: Context;
+  readonly #source: OldSource;
+  readonly #client: EtcdClient;
+  readonly #saver: ChangeSaver;
+  readonly #probedKey: Uint8Array;
+  #journal: Journal | undefined;
+  #removalDueMs = 0;
+  #unremovedLearner: string | undefined;
+
+  private constructor(context: Context, source: OldSource, client: EtcdClient) {
+    const [prefix] = keyFilterOf(context.config).sourcePrefixes;
+    this.#context = context;
+    this.#source = source;
+    this.#client = client;
+    this.#saver = new ChangeSaver(context, client);
+    this.#probedKey = keysUnder(required(prefix, 'a replicated prefix')).key;
+  }
+
+  static async open(context: Context, source: OldSource): Promise<EtcdObserver> {
+    if (context.config.sourceEndpoints.length === 0)
+      throw new SyncerError('CONFIG_INVALID', '--source-endpoints is not set');
+    const client = await openSourceClient(context, { clusterId: source.clusterId });
+    return new EtcdObserver(context, source, client);
+  }
+
+  isCurrent(): boolean {
+    return this.#source.isCurrent();
+  }
+
+  async observe(signal: AbortSignal): Promise<Observation> {
+    if (this.#isStandby) return { status: this.#statusOf({ state: 'standby' }), delayMs: POLL_MS };
+    const found = await orAborted(
+      probe(this.#client, this.#probedKey, this.#source.isStandby),
+      signal,
+    );
+    // A failure to save must not hide that the old source accepts writes.
+    const saveError = await this.#save(found, signal).catch((error: unknown) => {
+      signal.throwIfAborted();
+      this.#saver.reset();
+      return errorText(error);
+    });
+    if (this.#isStandby) return await this.observe(signal);
+    if (found.revision !== undefined) await orAborted(this.#removeLearner(), signal);
+    const status = { ...this.#statusOf(found), save_error: saveError };
+    if (found.error?.code === 'SOURCE_UNAUTHORISED') return { status, delayMs: LOGIN_RETRY_MS };
+    const isBehind =
+      saveError === undefined && (status.saved?.revision ?? 0) < (found.revision ?? 0);
+    return { status, delayMs: isBehind ? CATCH_UP_MS : POLL_MS };
+  }
+
+  [Symbol.dispose](): void {
+    this.#saver.reset();
+    this.#client.close();
+  }
+
+  /** This is final: the old source may later be promoted again, which is no reason for an alarm. */
+  get #isStandby(): boolean {
+    return this.#journal?.progress.isStandby === true;
+  }
+
+  /** Returns why changes are not being saved, if that is so. */
+  async #save({ state, revision }: Probe, signal: AbortSignal): Promise<string | undefined> {
+    this.#journal ??= await Journal.open(this.#context.config.dataDir.oldSource, this.#source);
+    const journal = this.#journal;
+    if (state === 'standby') await journal.noteStandby();
+    if (revision === undefined || this.#isStandby) {
+      this.#saver.reset();
+      return undefined;
+    }
+    if (revision < journal.progress.revision)
+      return `it is at revision ${revision}, but had reached ${journal.progress.revision}, so it was restored or has lost data`;
+    await journal.noteReturn(revision);
+    await this.#saver.save(journal, revision, signal);
+    return journal.shortage;
+  }
+
+  /** The learner occupies what may be the cluster's only learner slot. */
+  async #removeLearner(): Promise<void> {
+    const { logger } = this.#context;
+    const id = this.#source.staleLearner();
+    if (id === undefined || performance.now() < this.#removalDueMs) return;
+    const member_id = id.toString(16);
+    try {
+      const { members } = await this.#client.memberList();
+      if (members.some(({ ID, isLearner }) => isLearner && toId(ID) === id)) {
+        await this.#client.memberRemove(id);
+        logger.info({ member_id }, 'removed the learner from the old source');
+      }
+      this.#unremovedLearner = undefined;
+      this.#removalDueMs = Number.POSITIVE_INFINITY;
+    } catch (error) {
+      // Another instance has just removed it.
+      if (isEtcdError(error, 'member not found')) return;
+      if (this.#unremovedLearner === undefined)
+        logger.warn(
+          { member_id, reason: errorText(error) },
+          'could not remove the learner from the old source',
+        );
+      this.#unremovedLearner = member_id;
+      this.#removalDueMs = performance.now() + REMOVAL_RETRY_MS;
+    }
+  }
+
+  #statusOf({ state, reason }: Probe): OldSourceStatus {
+    const writtenMs = this.#journal?.progress.lastClientWriteMs;
+    return {
+      state,
+      reason,
+      last_client_write_at: writtenMs === undefined ? undefined : new Date(writtenMs).toISOString(),
+      saved: this.#journal?.saved,
+      stale_learner: state === 'standby' ? undefined : this.#unremovedLearner,
+    };
+  }
+}

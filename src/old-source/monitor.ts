@@ -1,0 +1,85 @@
+import { errorText } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { pause, repeat } from '../base/util/pause.ts';
+import {
+  describeOldSource,
+  findOldSourceProblem,
+  type OldSourceStatus,
+} from '../server/status/old-source-status.ts';
+
+const FIND_MS = 500;
+
+/** Observes the source that one promotion has left behind. */
+export interface OldSourceObserver extends Disposable {
+  /** False once the process has left that promotion behind, as after a failback. */
+  isCurrent(): boolean;
+  observe(signal: AbortSignal): Promise<Observation>;
+}
+
+export interface Observation {
+  readonly status: OldSourceStatus;
+  /** The time until the next observation. */
+  readonly delayMs: number;
+}
+
+/** Returns undefined unless the destination is promoted. It is polled, so that must be cheap. */
+export type FindOldSource = (signal: AbortSignal) => Promise<OldSourceObserver | undefined>;
+
+/** Runs beside a mode, and watches the old source after each promotion. It never ends the process. */
+export class OldSourceMonitor {
+  readonly #logger: Logger;
+  readonly #find: FindOldSource;
+  #observer: OldSourceObserver | undefined;
+  #status: OldSourceStatus | undefined;
+  #logged = '';
+
+  constructor(logger: Logger, find: FindOldSource) {
+    this.#logger = logger;
+    this.#find = find;
+  }
+
+  get status(): OldSourceStatus | undefined {
+    return this.#observer?.isCurrent() === false ? undefined : this.#status;
+  }
+
+  /** Disposing of the result waits for any write to the data directory. */
+  start(): AsyncDisposable {
+    const abort = new AbortController();
+    const done = repeat(() => this.#watch(abort.signal), FIND_MS, abort.signal);
+    return {
+      [Symbol.asyncDispose]: async () => {
+        abort.abort();
+        await done;
+      },
+    };
+  }
+
+  async #watch(signal: AbortSignal): Promise<void> {
+    try {
+      using observer = await this.#find(signal);
+      this.#observer = observer;
+      while (observer?.isCurrent()) {
+        const { status, delayMs } = await observer.observe(signal);
+        if (observer.isCurrent()) this.#report(status);
+        await pause(delayMs, signal);
+      }
+      this.#status = undefined;
+      this.#logged = '';
+    } catch (error) {
+      if (!signal.aborted) this.#report({ state: 'unknown', reason: errorText(error) });
+    } finally {
+      this.#observer = undefined;
+    }
+  }
+
+  #report(status: OldSourceStatus): void {
+    this.#status = status;
+    const problem = findOldSourceProblem(status, Date.now());
+    const situation = `${status.state} ${problem?.state} ${status.save_error === undefined}`;
+    if (situation === this.#logged) return;
+    this.#logged = situation;
+    const text = `the old source ${describeOldSource(status)}`;
+    if (problem === undefined) this.#logger.info(text);
+    else this.#logger.warn({ code: problem.code }, text);
+  }
+}

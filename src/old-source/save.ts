@@ -1,0 +1,105 @@
+import { mkdir, open, rename, rm } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { SyncerError } from '../base/errors/errors.ts';
+import { replaceFile, syncDirectory } from '../base/util/files.ts';
+import { orAborted } from '../base/util/or-aborted.ts';
+import type { Config } from '../config/options.ts';
+import type { DatabaseSizes } from '../download/database-sizes.ts';
+import { saveSnapshot } from '../download/save-snapshot.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { toId } from '../etcd/client/int64.ts';
+import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
+import type { SavedData } from '../server/status/switchover-status.ts';
+import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
+import { replicatedKeys } from './change.ts';
+import { writeChanges } from './changes.ts';
+import { compareWithPromoted } from './differences.ts';
+import { lastUnsaved } from './gaps.ts';
+import { Journal } from './journal.ts';
+
+/** The format of summary.json and changes.jsonl. */
+const FORMAT = 1;
+const STALLED_MS = 30_000;
+
+export interface SaveOptions {
+  /** Of the direction that the promotion ended. */
+  readonly config: Config;
+  /** The old source, with a name for errors, and a revision that its snapshot must include. */
+  readonly from: { readonly client: EtcdClient; readonly name: string; readonly revision: number };
+  /** Monitors the old source's quota during the download. A fenced cluster does not need that. */
+  readonly sizes?: Pick<DatabaseSizes, 'read'>;
+  readonly promoted: EtcdClient;
+  /** Replaced if it exists. */
+  readonly folder: string;
+  /** The old source's last revision that was replicated. */
+  readonly commonRevision: number;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Saves the old source's data for the operator: a snapshot, the changes after the common revision,
+ * including those in the journal, and a summary. Resolves once they are durable.
+ */
+export async function saveOldSource(options: SaveOptions): Promise<SavedData> {
+  const { config, from, promoted, folder, commonRevision, signal } = options;
+  await using snapshot = await downloadSnapshot(options);
+  const { revision, compactRevision } = snapshot.meta;
+  const { header } = await orAborted(from.client.status(), signal);
+  const journal = await Journal.find(config.dataDir.oldSource, toId(header?.cluster_id));
+  const changes = await writeChanges(join(folder, 'changes.jsonl'), {
+    snapshot,
+    journal: journal?.lines(),
+    after: commonRevision,
+    isReplicated: replicatedKeys(config),
+    signal,
+  });
+  const lost = lastUnsaved({ from: commonRevision + 1, to: compactRevision }, journal?.saved);
+  const compare = () => compareWithPromoted(snapshot, promoted);
+  const saved: SavedData = {
+    folder,
+    common_revision: commonRevision,
+    revision,
+    changes,
+    ...(lost !== undefined && { compacted_revision: lost }),
+    ...(await orAborted(tryEachEndpoint(promoted.endpoints, compare), signal)),
+  };
+  const summary = JSON.stringify({ format: FORMAT, ...saved }, null, 2);
+  // This also syncs the folder.
+  await replaceFile(join(folder, 'summary.json'), `${summary}\n`);
+  await syncDirectory(dirname(folder));
+  return saved;
+}
+
+type DownloadOptions = Pick<SaveOptions, 'from' | 'sizes' | 'folder' | 'signal'>;
+
+/** Writes snapshot.db into a new folder, and checks it. The caller must sync the folder. */
+export async function downloadSnapshot(options: DownloadOptions): Promise<SnapshotFile> {
+  const { from, folder } = options;
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder, { mode: 0o700 });
+  const path = join(folder, 'snapshot.db');
+  await rename(await download(options), path);
+  await using file = await open(path, 'r+');
+  await file.sync();
+  const snapshot = await SnapshotFile.open(path);
+  if (snapshot.meta.hasHash && snapshot.meta.revision >= from.revision) return snapshot;
+  await snapshot.close();
+  const text = `the snapshot of ${from.name} is incomplete, or older than its revision ${from.revision}`;
+  throw new SyncerError('FAILBACK_FAILED', text);
+}
+
+async function download({ from, sizes, folder, signal }: DownloadOptions): Promise<string> {
+  const stalled = new AbortController();
+  const text = `${from.name} stopped sending its snapshot`;
+  const timer = setTimeout(
+    () => stalled.abort(new SyncerError('FAILBACK_FAILED', text)),
+    STALLED_MS,
+  );
+  return await saveSnapshot({
+    client: from.client,
+    sizes: sizes ?? { read: async () => [] },
+    dir: folder,
+    onProgress: () => timer.refresh(),
+    signal: AbortSignal.any([signal, stalled.signal]),
+  }).finally(() => clearTimeout(timer));
+}

@@ -1,0 +1,154 @@
+import { open, rm } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { errorText, SyncerError, systemCode, toSyncerError } from '../base/errors/errors.ts';
+import {
+  collectFindings,
+  type Finding,
+  failed,
+  notice,
+  ok,
+  unknown,
+  warning,
+} from '../base/errors/finding.ts';
+import { createLogger } from '../base/logger.ts';
+import { diskSpaceShortage, freeBytes } from '../base/util/files.ts';
+import { percentilesOf } from '../base/util/percentiles.ts';
+import { formatBytes } from '../base/util/units.ts';
+import { appliesIn } from '../config/applicability.ts';
+import type { HttpConfig } from '../config/options/http.ts';
+import type { ProgramConfig } from '../config/options/program.ts';
+import type { Config } from '../config/options.ts';
+import { HttpServer } from '../server/http/server.ts';
+import { checkLocalCertificates } from './certificate-expiry.ts';
+import type { SourcePreflightOptions } from './options.ts';
+
+const SYNCS = 20;
+const MAX_MEASURE_MS = 1_000;
+const BLOCK_BYTES = 8 * 1024;
+/**
+ * The median fsync time above which the disk counts as slow. etcd needs a p99 below 10 ms. This
+ * disk can be slower, because no client waits for an individual entry.
+ */
+const SLOW_MS = 100;
+
+/** Adds a notice if a promotion can only be requested from this host. */
+export function checkRemoteAdmin({
+  httpTokenFile,
+  httpClientCaFile,
+}: HttpConfig): readonly Finding[] {
+  if (httpTokenFile !== undefined || httpClientCaFile !== undefined) return [];
+  const text = 'without --http-token-file, `promote` works on this host only, with --data-dir';
+  return [notice('operators', 'HTTP_FORBIDDEN', text)];
+}
+
+/**
+ * Checks that `run` could listen on its HTTP port. Throws HTTP_LISTEN for any failure except a port
+ * in use.
+ */
+export async function checkHttpPort({
+  httpListen: listen,
+}: HttpConfig): Promise<readonly Finding[]> {
+  const silent = createLogger({ level: 'silent', format: 'json' });
+  const server = new HttpServer({ listen, tls: {}, tokenFile: undefined }, silent);
+  try {
+    await server.listen();
+  } catch (error) {
+    const { cause } = toSyncerError(error);
+    if (systemCode(cause) !== 'EADDRINUSE') throw error;
+    const text = `${listen} is in use, which is expected if \`run\` is running; otherwise choose another --http-listen`;
+    return [unknown('http port', text)];
+  }
+  await server.close();
+  return [ok('http port', `${listen} is free`)];
+}
+
+/**
+ * Checks the free space and fsync latency of the disk that holds, or will hold, the data directory.
+ * Throws DATA_DIR on a file system error.
+ */
+export async function checkDisk(config: Config): Promise<readonly Finding[]> {
+  const dir = resolve(config.dataDir.path);
+  try {
+    return await inNearestExisting(dir, async existing => [
+      await checkFreeSpace(existing, config),
+      await checkFsync(existing),
+    ]);
+  } catch (error) {
+    throw new SyncerError('DATA_DIR', `${dir}: ${errorText(error)}`, {}, { cause: error });
+  }
+}
+
+/**
+ * Checks that there is space for a snapshot of this size, and for the local copy of the source's
+ * data that is built from it.
+ */
+export async function checkSnapshotSpace(
+  { dataDir }: ProgramConfig,
+  bytes: number,
+): Promise<Finding> {
+  const check = 'snapshot space';
+  const free = await inNearestExisting(resolve(dataDir.path), freeBytes);
+  const text = `${formatBytes(free)} free; a snapshot of the source and the state built from it need ${formatBytes(2 * bytes)}`;
+  return free < 2 * bytes ? warning(check, 'DISK_SPACE', text) : ok(check, text);
+}
+
+/** Checks that a database of this size can be saved in the data directory. */
+export async function checkSaveSpace({ dataDir }: ProgramConfig, bytes: number): Promise<Finding> {
+  const dir = resolve(dataDir.path);
+  const shortage = await inNearestExisting(dir, existing => diskSpaceShortage(existing, bytes));
+  return shortage === undefined
+    ? ok('disk space', `${dir} has room for ${formatBytes(bytes)}`)
+    : failed('disk space', 'SNAPSHOT_WRITE', `${dir}: ${shortage}`);
+}
+
+/** Runs `work` on the directory, or on its nearest ancestor that exists. */
+async function inNearestExisting<T>(dir: string, work: (dir: string) => Promise<T>): Promise<T> {
+  try {
+    return await work(dir);
+  } catch (error) {
+    if (systemCode(error) !== 'ENOENT' || dir === dirname(dir)) throw error;
+    return await inNearestExisting(dirname(dir), work);
+  }
+}
+
+async function checkFreeSpace(dir: string, config: Config): Promise<Finding> {
+  const free = await freeBytes(dir);
+  if (!appliesIn('logMaxSize', config))
+    return ok('disk space', `${formatBytes(free)} free at ${dir}`);
+  const { logMaxSize } = config;
+  const text = `${formatBytes(free)} free at ${dir}; the log can grow to ${formatBytes(logMaxSize)}`;
+  return free < logMaxSize ? warning('disk space', 'DISK_SPACE', text) : ok('disk space', text);
+}
+
+async function checkFsync(dir: string): Promise<Finding> {
+  const path = join(dir, `.etcd-syncer-preflight-${process.pid}`);
+  // A killed process may have left the file behind.
+  await rm(path, { force: true });
+  const file = await open(path, 'wx', 0o600);
+  const durations: number[] = [];
+  try {
+    const start = performance.now();
+    while (durations.length < SYNCS && performance.now() - start < MAX_MEASURE_MS) {
+      const begin = performance.now();
+      await file.write(Buffer.alloc(BLOCK_BYTES, durations.length), 0, BLOCK_BYTES, 0);
+      await file.datasync();
+      durations.push(performance.now() - begin);
+    }
+  } finally {
+    await file.close();
+    await rm(path, { force: true });
+  }
+  const { p50 = 0, max = 0 } = percentilesOf(durations) ?? {};
+  const text = `fsync takes ${p50.toFixed(1)} ms (median), at most ${max.toFixed(1)} ms in ${durations.length} samples`;
+  return p50 > SLOW_MS ? warning('disk', 'DISK_SLOW', text) : ok('disk', text);
+}
+
+/** Checks this host, in any mode. */
+export async function* hostPreflight(options: SourcePreflightOptions): AsyncGenerator<Finding> {
+  const { config } = options;
+  yield* await collectFindings('disk', () => checkDisk(config));
+  yield* checkRemoteAdmin(config);
+  // Only the `preflight` command tests the port, because `run` already holds it.
+  if (options.isStandalone) yield* await collectFindings('http port', () => checkHttpPort(config));
+  yield* await collectFindings('our certificates', () => checkLocalCertificates(config));
+}

@@ -1,0 +1,139 @@
+import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { type Finding, failed, ok, warning } from '../base/errors/finding.ts';
+import { openStream } from '../base/http/client.ts';
+import type { Logger } from '../base/logger.ts';
+import type { TlsSource } from '../base/tls/tls.ts';
+import type { SourceConfig } from '../config/options/source.ts';
+import { checkPatchLevel, isSupported } from '../etcd/client/supported-releases.ts';
+import { hasV2Keys, v2KeysSkippedError } from './v2-keys.ts';
+
+const MAX_BYTES = 4_096;
+/**
+ * Tolerated clock skew. The Date header has a resolution of one second, and the response spends
+ * some time in transit.
+ */
+const SKEW_SECONDS = 3;
+
+interface VersionResponse {
+  readonly url: string;
+  readonly version: string;
+  /** The member's clock minus the local clock. Undefined if the response has no Date header. */
+  readonly skewSeconds: number | undefined;
+}
+
+/**
+ * Checks the reachability, version and clock of a cluster's members, by requesting /version from
+ * each URL.
+ */
+export async function checkMembers(
+  side: 'source' | 'destination' | 'standby',
+  urls: readonly string[],
+  tls: TlsSource,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const results = await Promise.all(
+    urls.map(url => fetchVersion(url, tls, signal).catch((error: unknown) => toSyncerError(error))),
+  );
+  const responses = results.flatMap(result => (result instanceof SyncerError ? [] : [result]));
+  const failures = results.flatMap((result, i) =>
+    result instanceof SyncerError ? [{ url: urls[i], failure: result }] : [],
+  );
+  return [
+    ...failures.map(({ url, failure }) =>
+      unreachableFinding(side, url, failure, responses.length > 0),
+    ),
+    ...(responses.length === 0
+      ? []
+      : [versionFinding(side, responses), clockFinding(side, responses)]),
+    ...(side === 'source' ? checkUpgradePath(responses.map(({ version }) => version)) : []),
+  ];
+}
+
+async function fetchVersion(
+  url: string,
+  tls: TlsSource,
+  signal: AbortSignal,
+): Promise<VersionResponse> {
+  const beforeMs = Date.now();
+  const response = await openStream(url, { path: '/version', tls, signal });
+  const middleMs = (beforeMs + Date.now()) / 2;
+  let text = '';
+  for await (const chunk of response) {
+    text += String(chunk);
+    if (text.length > MAX_BYTES) break;
+  }
+  const date = Date.parse(response.headers.date ?? '');
+  return {
+    url,
+    version: versionOf(text, url),
+    // The Date header is truncated to seconds, which loses half a second on average.
+    skewSeconds: Number.isNaN(date) ? undefined : (date + 500 - middleMs) / 1_000,
+  };
+}
+
+function versionOf(text: string, url: string): string {
+  try {
+    const { etcdserver } = JSON.parse(text) as Record<string, unknown>;
+    if (typeof etcdserver === 'string') return etcdserver;
+  } catch (error) {
+    throw new SyncerError('PEER_UNREACHABLE', `${url}/version: ${errorText(error)}`);
+  }
+  throw new SyncerError('PEER_UNREACHABLE', `${url}/version did not return an etcd version`);
+}
+
+function unreachableFinding(
+  side: string,
+  url: string | undefined,
+  { code, message }: SyncerError,
+  othersRespond: boolean,
+): Finding {
+  const check = `${side} members`;
+  const reportedCode =
+    code === 'STATUS_UNREACHABLE' || code === 'HTTP_REQUEST' ? 'PEER_UNREACHABLE' : code;
+  const text = message.includes(String(url)) ? message : `${url}: ${message}`;
+  return othersRespond ? warning(check, reportedCode, text) : failed(check, reportedCode, text);
+}
+
+function versionFinding(side: string, responses: readonly VersionResponse[]): Finding {
+  const found = [...new Set(responses.map(({ version }) => version))].toSorted();
+  const text = `${responses.length} reachable, version ${found.join(' and ')}`;
+  const unsupported = found.filter(version => !isSupported(version));
+  if (unsupported.length === 0) return ok(`${side} members`, text);
+  return failed(`${side} members`, 'SOURCE_UNSUPPORTED_VERSION', text);
+}
+
+/** Warns if an upgrade of the source would fail while the learner is a member. */
+function checkUpgradePath(found: readonly string[]): readonly Finding[] {
+  const problem = checkPatchLevel(found);
+  return problem === undefined ? [] : [warning('source upgrade', problem.code, problem.message)];
+}
+
+function clockFinding(side: string, responses: readonly VersionResponse[]): Finding {
+  const known = responses.flatMap(({ url, skewSeconds }) =>
+    skewSeconds === undefined ? [] : [{ url, skewSeconds }],
+  );
+  const worst = known.toSorted((a, b) => Math.abs(b.skewSeconds) - Math.abs(a.skewSeconds))[0];
+  const check = `${side} clocks`;
+  if (worst === undefined) return ok(check, 'no member reports its time');
+  const skew = Math.abs(worst.skewSeconds);
+  if (skew <= SKEW_SECONDS) return ok(check, 'in sync with this host (measured to the second)');
+  const direction = worst.skewSeconds > 0 ? 'ahead of' : 'behind';
+  return warning(
+    check,
+    'CLOCK_SKEW',
+    `${worst.url} is ${Math.round(skew)} s ${direction} this host`,
+  );
+}
+
+/** Warns if the source has keys in the v2 API, which are not replicated. */
+export async function checkV2Keys(
+  config: SourceConfig,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<Finding> {
+  const check = 'source v2 API';
+  const hasKeys = await hasV2Keys(config, logger, signal);
+  if (hasKeys === undefined) return ok(check, 'not served');
+  const { code, message } = v2KeysSkippedError();
+  return hasKeys ? warning(check, code, message) : ok(check, 'served, but has no keys');
+}

@@ -1,0 +1,309 @@
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { Etcd3 } from 'etcd3';
+import { expect, test } from 'vitest';
+import { switchoverFile } from '../../../src/replica/records/switchover-record.ts';
+import type { FailbackStatus, SavedData } from '../../../src/server/status/switchover-status.ts';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';
+import { binariesFor } from '../../kit/binaries.ts';
+import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
+import { until } from '../../kit/until.ts';
+import { command, succeed } from '../kit/operator.ts';
+
+/* A is the configured source, and B is the configured standby. */
+
+const programs = await binariesFor('3.6');
+
+async function startPair(options: Partial<ReplicaPairOptions> = {}): Promise<ReplicaPair> {
+  const pair = await ReplicaPair.start({ programs, ...options });
+  await pair.source.etcdctl(['put', 'shared', '1']);
+  await pair.source.etcdctl(['put', 'deleted-at-a', '1']);
+  return pair;
+}
+
+async function replicate(pair: ReplicaPair, args: readonly string[] = []): Promise<void> {
+  pair.syncer.start(args);
+  await pair.syncer.caughtUp();
+  await pair.untilEqual();
+}
+
+async function failBack(pair: ReplicaPair, ...args: string[]): Promise<SavedData> {
+  return JSON.parse(await succeed(pair, 'failback', '--yes', '--json', ...args)).failback.saved;
+}
+
+async function post(pair: ReplicaPair, path: string, body = {}) {
+  const response = await fetch(`http://${pair.syncer.httpAddress}/v1/${path}`, {
+    method: 'POST',
+    headers: { authorization: 'Bearer a-token-of-the-tests', connection: 'close' },
+    body: JSON.stringify(body),
+  });
+  return JSON.parse(await response.text());
+}
+
+async function begin(pair: ReplicaPair): Promise<void> {
+  const overwrite = (await post(pair, 'failback/check')).old_source.cluster_id;
+  expect(await post(pair, 'failback', { overwrite })).toMatchObject({ step: 'adopting' });
+}
+
+async function untilStep(pair: ReplicaPair, step: FailbackStatus['step']): Promise<void> {
+  await pair.syncer.until(({ switchover }) => switchover?.failback?.step === step);
+}
+
+/** Promotes B while A is down. Then A returns, and both accept a write. */
+async function failOver(pair: ReplicaPair): Promise<void> {
+  await Promise.all(pair.source.members.map(member => member.stop('SIGKILL')));
+  await succeed(pair, 'promote', '--accept-loss');
+  for (const member of pair.source.members) member.start();
+  await pair.source.leader();
+  await pair.source.etcdctl(['put', 'only-a', 'a']);
+  await pair.ctl(['put', 'only-b', 'b']);
+}
+
+function changesOf({ folder }: SavedData) {
+  const lines = readFileSync(join(folder, 'changes.jsonl'), 'utf8').split('\n').slice(0, -1);
+  return lines.map(line => JSON.parse(line));
+}
+
+/** A follows B, has lost its own writes, and forwards new ones. */
+async function expectFollowing(pair: ReplicaPair, count = 1): Promise<void> {
+  await pair.syncer.caughtUp();
+  await pair.source.etcdctl(['put', 'forwarded', String(count)]);
+  await pair.untilEqual();
+  expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-b\nb\n');
+  const { switchover, promotion } = await pair.syncer.status();
+  expect({ count: switchover?.count, promotion }).toEqual({ count });
+}
+
+test.concurrent('saves the writes that only A has, and allows a switchover back', async () => {
+  await using pair = await startPair({ sourceSize: 3 });
+  await replicate(pair);
+  expect((await command(pair, 'failback', '--yes')).output).toContain('has not been promoted');
+  await failOver(pair);
+  const lease = /lease 0*(\w+)/.exec(await pair.source.etcdctl(['lease', 'grant', '600']))?.[1];
+  await pair.source.etcdctl(['put', 'leased', 'x', `--lease=${lease}`]);
+  await pair.source.etcdctl(['del', 'deleted-at-a']);
+  const client = new Etcd3({ hosts: pair.source.endpoints[0] ?? '' });
+  using _ = { [Symbol.dispose]: () => client.close() };
+  const watch = await client.watchClient.watch();
+  const responses: { created: boolean; canceled: boolean }[] = [];
+  watch.on('error', () => undefined).on('data', response => responses.push(response));
+  watch.write({ create_request: { key: Buffer.from('only-a') } });
+  await until(() => responses.length > 0, 'the watch');
+
+  const unconfirmed = await command(pair, 'failback');
+  expect(unconfirmed.output).toMatch(
+    /Promoted: .*at revision \d+\nLast common revision: 3\n.*Ready\..*add --yes/s,
+  );
+  const saved = await failBack(pair);
+  expect(changesOf(saved)).toEqual([
+    {
+      revision: 4,
+      type: 'put',
+      key: 'only-a',
+      key_base64: btoa('only-a'),
+      value_base64: btoa('a'),
+      lease: '0',
+    },
+    {
+      revision: 5,
+      type: 'put',
+      key: 'leased',
+      key_base64: btoa('leased'),
+      value_base64: btoa('x'),
+      lease,
+    },
+    { revision: 6, type: 'delete', key: 'deleted-at-a', key_base64: btoa('deleted-at-a') },
+  ]);
+  expect(saved).toMatchObject({ changes: 3, leases: 1, users: 0, roles: 0, cancels_watches: true });
+  await until(() => responses.some(({ canceled }) => canceled), 'the watch to be cancelled');
+  await expectFollowing(pair);
+
+  await succeed(pair, 'switchover', '--yes');
+  await expectFollowing(pair, 2);
+  const modes = readdirSync(saved.folder).map(name => statSync(join(saved.folder, name)).mode);
+  expect(modes.map(mode => mode & 0o777)).toEqual([0o600, 0o600, 0o600]);
+  await using snapshot = await SnapshotFile.open(join(saved.folder, 'snapshot.db'));
+  expect(snapshot.meta.revision).toBe(6);
+});
+
+test.concurrent('resumes after a SIGKILL at each step, with auth', async () => {
+  await using pair = await startPair({ ctlFlags: ['--user=root:secret'] });
+  await pair.source.etcdctl(['user', 'add', 'root:secret']);
+  await pair.source.etcdctl(['auth', 'enable']);
+  const login = ['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`];
+  await replicate(pair, login);
+  await failOver(pair);
+  await pair.source.etcdctl(['role', 'add', 'only-a']);
+  const restart = async (): Promise<void> => {
+    await pair.syncer.kill();
+    pair.members[0]?.signal('SIGCONT');
+    pair.syncer.start(login);
+  };
+  await begin(pair);
+  await restart();
+  await untilStep(pair, 'fencing');
+  await restart();
+  await untilStep(pair, 'fencing');
+  // Saving and seeding both need B, so they wait while it is stopped.
+  pair.members[0]?.signal('SIGSTOP');
+  await untilStep(pair, 'saving');
+  expect((await pair.syncer.status()).verdict?.text).toContain('A failback is in progress');
+  await restart();
+  await untilStep(pair, 'seeding');
+  pair.members[0]?.signal('SIGSTOP');
+  expect(await post(pair, 'failback/abort')).toMatchObject({ code: 'FAILBACK_REFUSED' });
+  await restart();
+  await untilStep(pair, 'completed');
+  const saved = (await pair.syncer.status()).switchover?.failback?.saved;
+  expect(saved).toMatchObject({ changes: 1, users: 0, roles: 1 });
+  await expectFollowing(pair);
+  await restart();
+  await expectFollowing(pair);
+});
+
+test.concurrent('overwrites an A that is ahead, then fails back in the other direction', async () => {
+  await using pair = await startPair();
+  await replicate(pair);
+  await succeed(pair, 'promote');
+  await pair.ctl(['put', 'only-b', 'b']);
+  // A running process would save these writes before the compaction.
+  await pair.syncer.kill();
+  for (const value of ['1', '2', '3', '4']) await pair.source.etcdctl(['put', 'only-a', value]);
+  await pair.source.etcdctl(['compact', '5', '--physical']);
+  pair.syncer.start(['--after-promote']);
+  await pair.syncer.until(({ phase }) => phase === 'promoted');
+  const output = await succeed(pair, 'failback', '--yes');
+  expect(output).toMatch(/Saved 3 changes after revision 3.*compacted revision 5.*not cancelled/s);
+  await expectFollowing(pair);
+  expect(existsSync(join(pair.syncer.dataDir, 'direction-1', 'standby-saved'))).toBe(false);
+
+  await pair.members[0]?.stop('SIGKILL');
+  await succeed(pair, 'promote', '--accept-loss');
+  pair.members[0]?.start();
+  await until(async () => (await pair.ctl(['put', 'only-late', '1'])) === 'OK\n', 'B to return');
+  expect(changesOf(await failBack(pair))).toMatchObject([{ key: 'only-late' }]);
+  await expectFollowing(pair, 2);
+});
+
+test.concurrent('--abort releases A, and an older promotion needs --common-revision', async () => {
+  await using pair = await startPair();
+  await replicate(pair);
+  await failOver(pair);
+  const expectReleased = async (): Promise<void> => {
+    await untilStep(pair, 'rolled-back');
+    const voters = (await pair.source.etcdctl(['member', 'list'])).match(/, false$/gm);
+    expect(voters).toHaveLength(1);
+    expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
+    expect(readdirSync(pair.syncer.dataDir).join()).not.toContain('failback-');
+    expect((await pair.syncer.status()).phase).toBe('promoted');
+  };
+  await begin(pair);
+  pair.source.members[0]?.signal('SIGSTOP');
+  expect(await post(pair, 'switchover/check')).toMatchObject({ code: 'FAILBACK_UNDER_WAY' });
+  const metrics = await (await fetch(`http://${pair.syncer.httpAddress}/metrics`)).text();
+  expect(metrics).toMatch(/^etcd_syncer_switchover_step\{step="(adopting|fencing)"\} 1$/m);
+  expect(metrics).not.toMatch(/^etcd_syncer_switchover_step_seconds 0$/m);
+  const aborting = succeed(pair, 'failback', '--abort');
+  await untilStep(pair, 'rolling-back');
+  pair.source.members[0]?.signal('SIGCONT');
+  await aborting;
+  await expectReleased();
+
+  await begin(pair);
+  await untilStep(pair, 'fencing');
+  pair.members[0]?.signal('SIGSTOP');
+  await untilStep(pair, 'saving');
+  expect(await post(pair, 'failback/abort')).toMatchObject({ step: 'rolling-back' });
+  pair.members[0]?.signal('SIGCONT');
+  await expectReleased();
+
+  await pair.syncer.kill();
+  rmSync(join(pair.syncer.dataDir, 'standby-promotion.json'));
+  pair.syncer.start();
+  await pair.syncer.exited();
+  expect(pair.syncer.output).toContain('--after-promote and run `etcd-syncer failback`');
+  pair.syncer.start(['--after-promote']);
+  await pair.syncer.until(({ phase }) => phase === 'promoted');
+  const { code, output } = await command(pair, 'failback', '--dry-run');
+  expect([code, output]).toEqual([3, expect.stringContaining('pass --common-revision')]);
+  const tooHigh = await post(pair, 'failback/check', { common_revision: 2 ** 40 });
+  expect(tooHigh.blockers).toEqual([expect.stringContaining('below the common revision')]);
+  expect(changesOf(await failBack(pair, '--common-revision=3'))).toMatchObject([{ key: 'only-a' }]);
+  await expectFollowing(pair);
+});
+
+test.concurrent('a resumed failback rolls back if B is below the common revision', async () => {
+  await using pair = await startPair();
+  await replicate(pair);
+  await failOver(pair);
+  await begin(pair);
+  await pair.syncer.kill();
+  // To the resumed failback, this looks like a B that has been restored from an old backup.
+  const file = switchoverFile(new DataDir(pair.syncer.dataDir));
+  const { failback } = (await file.read()) ?? {};
+  await file.write({ count: 0, failback: failback && { ...failback, commonRevision: 2 ** 40 } });
+  pair.syncer.start();
+  await untilStep(pair, 'rolled-back');
+  const { switchover } = await pair.syncer.status();
+  expect(switchover?.failback?.error?.message).toContain('below the common revision');
+  expect(await pair.source.etcdctl(['get', 'only-', '--prefix'])).toBe('only-a\na\n');
+});
+
+test.concurrent('first finishes the rollback of a switchover during which A died', async () => {
+  await using pair = await startPair();
+  await replicate(pair);
+  await post(pair, 'switchover', { from: (await pair.syncer.status()).source.cluster_id });
+  pair.members[0]?.signal('SIGSTOP');
+  await pair.source.members[0]?.stop('SIGKILL');
+  await post(pair, 'switchover/abort');
+  pair.members[0]?.signal('SIGCONT');
+  await pair.syncer.until(({ switchover }) => switchover?.attempt?.step === 'rolling-back');
+  await succeed(pair, 'promote', '--accept-loss');
+  await pair.ctl(['put', 'only-b', 'b']);
+  await pair.syncer.kill();
+  pair.syncer.start();
+  await pair.syncer.until(({ phase }) => phase === 'promoted');
+  pair.source.members[0]?.start();
+  expect(await failBack(pair)).toMatchObject({ changes: 0 });
+  await expectFollowing(pair);
+});
+
+test.concurrent('completes while a member of B is down', async () => {
+  await using pair = await startPair({ size: 3 });
+  await replicate(pair);
+  await succeed(pair, 'promote');
+  await pair.members[0]?.stop('SIGKILL');
+  const put = ['put', 'only-b', 'b', '--command-timeout=2s'];
+  await until(async () => (await pair.ctl(put, pair.members[1])) === 'OK\n', 'a leader at B');
+  await begin(pair);
+  await untilStep(pair, 'completed');
+  expect(await pair.source.etcdctl(['get', 'only-b'])).toBe('only-b\nb\n');
+});
+
+test.concurrent('saves v2 keys, and marks the deletions of leased keys', async () => {
+  await using pair = await startPair({
+    programs: await binariesFor('3.5'),
+    sourceFlags: ['--enable-v2'],
+  });
+  const putLeased = async (key: string): Promise<string> => {
+    const lease = /lease 0*(\w+)/.exec(await pair.source.etcdctl(['lease', 'grant', '600']))?.[1];
+    await pair.source.etcdctl(['put', key, 'x', `--lease=${lease}`]);
+    return String(lease);
+  };
+  const [ended, kept] = [await putLeased('expired'), await putLeased('deleted')];
+  await fetch(`${pair.source.endpoints[0]}/v2/keys/net/config?value=only-copy`, { method: 'PUT' });
+  await replicate(pair);
+  await succeed(pair, 'promote');
+  await pair.source.etcdctl(['lease', 'revoke', ended]);
+  await pair.source.etcdctl(['del', 'deleted']);
+  expect((await post(pair, 'failback/check')).warnings).toContainEqual(
+    expect.stringContaining('v2 API'),
+  );
+  const saved = await failBack(pair);
+  expect(changesOf(saved)).toMatchObject([
+    { type: 'delete', key: 'expired', lease: ended, lease_ended: true },
+    { type: 'delete', key: 'deleted', lease: kept, lease_ended: false },
+  ]);
+  expect(readFileSync(join(saved.folder, 'v2-keys.json'), 'utf8')).toContain('only-copy');
+});

@@ -1,0 +1,248 @@
+import { cpSync, existsSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { binariesFor } from '../../kit/binaries.ts';
+import { Authority, CertificateFolder } from '../../kit/certs.ts';
+import { FaultLink } from '../../kit/fault-link.ts';
+import { Program } from '../../kit/program.ts';
+import type { Syncer } from '../../kit/syncer.ts';
+import { until } from '../../kit/until.ts';
+import { HaInstances } from '../kit/ha-instances.ts';
+
+const programs = await binariesFor('3.5');
+
+async function untilWritable({ pair }: HaInstances, value: string): Promise<void> {
+  const put = ['put', 'a', value, '--command-timeout=2s'];
+  await until(async () => (await pair.ctl(put)) === 'OK\n', 'a write at the standby');
+}
+
+async function expectPromoted(ha: HaInstances): Promise<void> {
+  const { pair } = ha;
+  await untilWritable(ha, 'promoted');
+  const count = async (): Promise<number> =>
+    (await pair.ctl(['member', 'list'])).trim().split('\n').length;
+  await until(async () => (await count()) === pair.members.length, 'only real members');
+}
+
+async function learnerCount({ pair }: HaInstances): Promise<number> {
+  return (await pair.source.etcdctl(['member', 'list'])).split(', true').length - 1;
+}
+
+test('instances take over from each other without a snapshot, and both see the promotion', async () => {
+  await using ha = await HaInstances.create({ programs, size: 3 });
+  const { pair } = ha;
+  let { active, passive } = await ha.settle();
+  await pair.untilEqual();
+  const seeded = ha.snapshotsSent;
+
+  expect(await passive.status()).toMatchObject({ phase: 'standby', ha: { role: 'standby' } });
+  expect(await passive.code('/readyz')).toBe(200);
+  expect(await passive.get('/metrics')).toContain('etcd_syncer_standby_warm 1');
+
+  for (const value of ['1', '2']) {
+    // This request goes through the log as an injected entry, which only the record describes.
+    await pair.ctl(['alarm', 'list']);
+    await active.kill();
+    await untilWritable(ha, value);
+    expect(await pair.source.etcdctl(['get', 'a'])).toBe(`a\n${value}\n`);
+    const successor = passive;
+    ({ active, passive } = await ha.settle());
+    expect(active).toBe(successor);
+  }
+
+  // A frozen instance is replaced, and follows its successor once it runs again.
+  active.signal('SIGSTOP');
+  await passive.until(({ phase }) => phase === 'replicating');
+  active.signal('SIGCONT');
+  await active.until(status => status.ha?.role === 'standby');
+  ({ active, passive } = await ha.settle());
+  await untilWritable(ha, '3');
+  await pair.untilEqual();
+  expect(ha.snapshotsSent).toBe(seeded);
+  expect(await learnerCount(ha)).toBe(1);
+
+  expect(await ha.run(passive, ['promote'])).toMatchObject({ code: 0 });
+  await expectPromoted(ha);
+  await passive.until(({ phase }) => phase === 'promoted');
+  expect(existsSync(join(passive.dataDir, 'standby-promoted'))).toBe(true);
+});
+
+test('an instance that was restored from a backup replaces its learner', async () => {
+  // Before 3.6, a leader sends the lost entries again.
+  await using ha = await HaInstances.create({ programs: await binariesFor('3.6') });
+  const { pair } = ha;
+  const { syncer } = pair;
+  const backup = `${syncer.dataDir}.backup`;
+  const replicate = async (value: string): Promise<void> => {
+    ha.start(syncer);
+    await syncer.caughtUp();
+    await untilWritable(ha, value);
+    await pair.untilEqual();
+    await syncer.kill('SIGTERM');
+  };
+  await replicate('1');
+  cpSync(syncer.dataDir, backup, { recursive: true });
+  await replicate('2');
+  rmSync(syncer.dataDir, { recursive: true });
+  renameSync(backup, syncer.dataDir);
+  await replicate('3');
+  expect(syncer.output).toContain('LOG_LOST');
+  expect(await learnerCount(ha)).toBe(1);
+});
+
+test('instances find and follow each other with TLS on the peer and HTTP ports', async () => {
+  using certs = new CertificateFolder();
+  const authority = await Authority.create('the authority');
+  const ca = certs.write('ca.crt', authority.pem);
+  const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
+  const peer = [
+    `--peer-trusted-ca-file=${ca}`,
+    `--peer-cert-file=${cert}`,
+    `--peer-key-file=${key}`,
+  ];
+  const http = [
+    `--http-server-ca-file=${ca}`,
+    `--http-cert-file=${cert}`,
+    `--http-key-file=${key}`,
+  ];
+  await using ha = await HaInstances.create({
+    programs,
+    tls: { peer: ['--peer-client-cert-auth', ...peer] },
+    syncerOptions: { scheme: 'https' },
+    syncerArgs: [...peer, ...http],
+  });
+  const [first, second] = ha.instances;
+  ha.start(first);
+  await untilWritable(ha, '1');
+  ha.start(second);
+  await until(() => second.output.includes('following the active instance'), 'the feed');
+  await untilWritable(ha, '2');
+  await first.kill();
+  await untilWritable(ha, '3');
+  await ha.pair.untilEqual();
+  expect(ha.snapshotsSent).toBe(1);
+});
+
+test('an instance that loses the source yields to one that has it', async () => {
+  await using ha = await HaInstances.create({ programs });
+  const [first, second] = ha.instances;
+  await using outbound = await FaultLink.start(ha.pair.source.members[0]?.peerUrl);
+  await using inbound = await FaultLink.start(first.peerUrl);
+  ha.start(first, [
+    `--source-peers=${outbound.url}`,
+    `--initial-advertise-peer-urls=${inbound.url}`,
+    '--source-election-timeout=500ms',
+  ]);
+  await first.caughtUp();
+  expect((await ha.settle()).active).toBe(first);
+
+  for (const link of [outbound, inbound]) link.set({ holds: 'both' });
+  await second.until(({ phase }) => phase === 'replicating');
+  await untilWritable(ha, '1');
+  expect((await ha.settle()).passive).toBe(first);
+  expect(await learnerCount(ha)).toBe(1);
+  expect(ha.snapshotsSent).toBe(1);
+});
+
+test('the surviving instance fails over when the source dies together with the active one', async () => {
+  await using ha = await HaInstances.create({ programs });
+  const { active, passive } = await ha.settle();
+  await untilWritable(ha, '1');
+  await Promise.all([active.kill(), ha.pair.source.members[0]?.stop('SIGKILL')]);
+  await passive.until(status => status.ha?.role === 'candidate');
+  expect((await passive.status()).ha?.takeovers).toBe(0);
+
+  expect(await ha.run(passive, ['promote', '--accept-loss'])).toMatchObject({ code: 0 });
+  expect(await ha.pair.ctl(['get', 'a'])).toBe('a\n1\n');
+  expect((await ha.pair.hashOf(ha.pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(
+    1_000,
+  );
+  await expectPromoted(ha);
+});
+
+test('a failover at a cold instance is carried out by the warm one', async () => {
+  await using ha = await HaInstances.create({ programs });
+  const { active: warm, passive: cold } = await ha.settle();
+  await cold.kill();
+  await untilWritable(ha, '1');
+  await ha.pair.source.members[0]?.stop('SIGKILL');
+  await warm.kill('SIGTERM');
+  for (const instance of ha.instances) ha.start(instance);
+  await cold.until(status => status.ha?.preferred !== undefined);
+
+  const { code, output } = await ha.run(cold, ['promote', '--accept-loss', '--fence-command=true']);
+  expect(code, output).toBe(0);
+  expect(output).toContain('the source is fenced');
+  expect((await warm.status()).promotion).toMatchObject({ step: 'done', dry_run: false });
+  await expectPromoted(ha);
+});
+
+/**
+ * Kills the active instance after it has marked a promotion at the standby. A frozen member makes
+ * the promotion wait between its steps.
+ */
+async function killWhilePromoting(ha: HaInstances, active: Syncer): Promise<void> {
+  const [first, , frozen] = ha.pair.members;
+  frozen?.signal('SIGSTOP');
+  await using command = new Program(['promote', ...ha.operatorArgs(active)]);
+  await until(async () => {
+    const members = await (await fetch(`${first?.peerUrl}/members`)).text();
+    return members.includes('-promoting');
+  }, "the promotion's mark");
+  await active.kill();
+  await command.kill();
+  frozen?.signal('SIGCONT');
+}
+
+test("a successor finishes a promotion as the dead instance's virtual member", async () => {
+  await using ha = await HaInstances.create({ programs, size: 3 });
+  const { active, passive } = await ha.settle();
+  await untilWritable(ha, '1');
+  await killWhilePromoting(ha, active);
+
+  await passive.until(({ promotion }) => promotion?.step === 'done');
+  await expectPromoted(ha);
+  expect(await ha.pair.source.etcdctl(['get', 'a'])).toBe('a\n1\n');
+  expect(await learnerCount(ha)).toBe(0);
+});
+
+test('an instance that missed the start of a promotion leaves the standby alone', async () => {
+  await using ha = await HaInstances.create({ programs, size: 3 });
+  const { active, passive } = await ha.settle();
+  await untilWritable(ha, '1');
+  await passive.kill();
+  await killWhilePromoting(ha, active);
+  await ha.pair.source.etcdctl(['put', 'late', '1']);
+
+  ha.start(passive);
+  await until(() => passive.output.includes('has no record of it'), 'the refusal');
+  expect((await passive.status()).ha).toMatchObject({ role: 'candidate', takeovers: 0 });
+  ha.start(active);
+  await expectPromoted(ha);
+  expect(await ha.pair.ctl(['get', 'late'])).toBe('');
+});
+
+test('a promotion that never reached the standby is dropped once another instance has led', async () => {
+  await using ha = await HaInstances.create({ programs });
+  const { pair } = ha;
+  const { active, passive } = await ha.settle();
+  await untilWritable(ha, '1');
+  await active.kill();
+  // The record as a crash leaves it right after the end of replication was written.
+  const path = join(active.dataDir, 'standby.json');
+  const stored = JSON.parse(readFileSync(path, 'utf8'));
+  const ended = stored.record.places.spans.at(-1).source + 1;
+  writeFileSync(path, JSON.stringify({ ...stored, record: { ...stored.record, ended } }));
+  await untilWritable(ha, '2');
+  await passive.kill();
+
+  ha.start(active);
+  await active.until(({ promotion }) => ['refused', 'done'].includes(promotion?.step ?? ''));
+  expect((await active.status()).promotion?.error?.code).toBe('PROMOTE_CALLED_OFF');
+  await untilWritable(ha, '3');
+  expect(await pair.source.etcdctl(['get', 'a'])).toBe('a\n3\n');
+  await pair.untilEqual();
+
+  expect(await ha.run(active, ['promote'])).toMatchObject({ code: 0 });
+  await expectPromoted(ha);
+});

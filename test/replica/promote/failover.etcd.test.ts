@@ -1,0 +1,170 @@
+import { existsSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Etcd3, type IOptions } from 'etcd3';
+import { expect, test } from 'vitest';
+import { binariesFor } from '../../kit/binaries.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { Program } from '../../kit/program.ts';
+import { ReplicaPair } from '../../kit/replica-pair.ts';
+import { Syncer } from '../../kit/syncer.ts';
+import { until } from '../../kit/until.ts';
+
+/* After a failover, no client of the standby keeps a write that was lost. */
+
+const programs = await binariesFor('3.5');
+
+async function startReplicating(size: number): Promise<ReplicaPair> {
+  const pair = await ReplicaPair.start({ programs, size });
+  const granted = await pair.source.etcdctl(['lease', 'grant', '600']);
+  const lease = /lease (\w+) granted/.exec(granted)?.[1];
+  await pair.source.etcdctl(['put', 'a', '1', `--lease=${lease}`]);
+  pair.syncer.start();
+  for (const member of pair.members) {
+    await until(async () => (await pair.ctl(['get', 'a'], member)) !== '', 'the member to answer');
+  }
+  return pair;
+}
+
+async function failOver(pair: ReplicaPair, ...flags: string[]): Promise<string> {
+  await pair.source.members[0]?.stop('SIGKILL');
+  await using command = new Program(['promote', '--accept-loss', ...flags, ...pair.operatorArgs]);
+  await command.exited();
+  return command.stdout + command.stderr;
+}
+
+/** Opens two watches at each member that do not require a leader: a current one, and one from a lost revision. */
+async function watchAll({ members }: ReplicaPair, options: Partial<IOptions> = {}) {
+  const clients = members.map(({ clientUrl }) => new Etcd3({ ...options, hosts: clientUrl }));
+  let cancelled = 0;
+  for (const client of clients) {
+    const stream = await client.watchClient.watch();
+    stream.on('error', () => undefined);
+    let created = 0;
+    stream.on('data', response => {
+      created += Number(response.created);
+      cancelled += Number(response.canceled && response.compact_revision !== '0');
+    });
+    for (const start_revision of [0, 10]) {
+      stream.write({ create_request: { key: Buffer.from('a'), start_revision } });
+    }
+    await until(() => created === 2, 'the watches');
+  }
+  return {
+    cancelled: () => until(() => cancelled === 2 * members.length, 'all watches to be cancelled'),
+    [Symbol.dispose]: () => {
+      for (const client of clients) client.close();
+    },
+  };
+}
+
+async function expectServing(pair: ReplicaPair): Promise<void> {
+  await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
+  expect(await pair.ctl(['get', '', '--prefix'])).toBe('a\n1\nb\n2\n');
+  expect(await pair.ctl(['lease', 'list'])).toContain('found 1 leases');
+  const listed = (await pair.ctl(['member', 'list'])).trim().split('\n');
+  expect(listed).toHaveLength(pair.members.length);
+  for (const { clientUrl } of pair.members) expect(listed.join()).toContain(clientUrl);
+  await until(async () => {
+    const hashes = await Promise.all(pair.members.map(({ clientUrl }) => pair.hashOf(clientUrl)));
+    return new Set(hashes.map(hash => JSON.stringify(hash))).size === 1;
+  }, 'equal hashes');
+}
+
+test.concurrent.each([1, 3])('watches that were open at %i members are cancelled', async size => {
+  await using pair = await startReplicating(size);
+  using watches = await watchAll(pair);
+  expect(await failOver(pair)).not.toContain('restart');
+  await watches.cancelled();
+  await expectServing(pair);
+  expect(existsSync(join(pair.syncer.dataDir, 'standby-snapshot.db'))).toBe(false);
+  const [member] = pair.members;
+  await member?.stop('SIGKILL');
+  member?.start();
+  await expectServing(pair);
+});
+
+test.concurrent.each(['isResetDue', 'resetIndex'])(
+  'watches are cancelled although etcd-syncer is killed at %s',
+  async field => {
+    await using pair = await startReplicating(1);
+    using watches = await watchAll(pair);
+    const promoting = failOver(pair);
+    const record = join(pair.syncer.dataDir, 'standby.json');
+    while (!readFileSync(record, 'utf8').includes(field)) await sleep(1);
+    await pair.syncer.kill();
+    pair.syncer.start();
+    await watches.cancelled();
+    await promoting;
+    await expectServing(pair);
+  },
+);
+
+test.concurrent('watches are cancelled when etcd-syncer logs in with a password', async () => {
+  await using pair = await ReplicaPair.start({ programs, sourceFlags: ['--bcrypt-cost=4'] });
+  for (const command of ['put a 1', 'user add root:secret', 'auth enable'])
+    await pair.source.etcdctl(command.split(' '));
+  pair.source.ctlFlags = ['--user=root:secret'];
+  pair.syncer.start(['--source-user=root:secret']);
+  await until(async () => (await pair.ctl(['get', 'a'])) !== '', 'the member to answer');
+  using watches = await watchAll(pair, { auth: { username: 'root', password: 'secret' } });
+  expect(await failOver(pair)).not.toContain('could not cancel');
+  await watches.cancelled();
+});
+
+test.concurrent.each([{ keeps: false }, { keeps: true }])(
+  'a watch mirror of the standby survives its failover (--keep-watches: $keeps)',
+  async ({ keeps }) => {
+    await using pair = await startReplicating(1);
+    await using copy = await EtcdCluster.start({ programs, size: 1 });
+    await using mirror = await Syncer.create([
+      '--source=watch',
+      `--source-endpoints=${pair.members[0]?.clientUrl}`,
+      `--dest-endpoints=${copy.endpoints.join()}`,
+    ]);
+    mirror.start();
+    await mirror.until(({ phase }) => phase === 'replicating');
+    using _watches = await watchAll(pair);
+
+    const output = await failOver(pair, ...(keeps ? ['--keep-watches'] : []));
+    expect(output.includes("restart the standby's clients")).toBe(keeps);
+    expect(pair.syncer.output.includes('cancel its open watches')).toBe(!keeps);
+    await expectServing(pair);
+    const read = () => copy.etcdctl(['get', 'a', 'c']);
+    const hasStopped = () => mirror.output.includes('SOURCE_HISTORY_DIVERGED');
+    await until(async () => hasStopped() || (await read()).includes('b'), 'the mirror');
+    expect([hasStopped(), await read()]).toEqual([false, 'a\n1\nb\n2\n']);
+  },
+);
+
+test.concurrent('a standby without watches gets no snapshot', async () => {
+  await using pair = await startReplicating(1);
+  await failOver(pair);
+  await expectServing(pair);
+  expect(pair.syncer.output).not.toContain('cancel its open watches');
+});
+
+test.concurrent('a failover under a CORRUPT alarm raises the revision and reports the alarm', async () => {
+  await using pair = await startReplicating(1);
+  const body = JSON.stringify({ action: 'ACTIVATE', alarm: 'CORRUPT', memberID: '1' });
+  await fetch(`${pair.source.endpoints[0]}/v3/maintenance/alarm`, { method: 'POST', body });
+  await until(async () => (await pair.ctl(['alarm', 'list'])).includes('CORRUPT'), 'the alarm');
+  expect(await failOver(pair)).toContain('inherited a CORRUPT alarm');
+  await pair.ctl(['alarm', 'disarm']);
+  await expectServing(pair);
+  expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBeGreaterThan(1_000);
+});
+
+test.concurrent('a promotion right after a restart does not mistake a live source for a dead one', async () => {
+  await using pair = await startReplicating(3);
+  await pair.syncer.kill();
+  await pair.source.etcdctl(['put', 'meanwhile', '1']);
+  // Start-up waits for this member's version.
+  pair.members[2]?.signal('SIGSTOP');
+  pair.syncer.start();
+  await pair.syncer.until(() => true);
+  await using command = new Program(['promote', '--accept-loss', ...pair.operatorArgs]);
+  await command.exited();
+  expect(command.stdout).toContain('no writes were lost');
+  expect(await pair.ctl(['get', 'meanwhile', '--print-value-only'])).toBe('1\n');
+});

@@ -1,0 +1,43 @@
+import { pino } from 'pino';
+import { expect, test, vi } from 'vitest';
+import { HashChecker, type HashedCluster } from '../../../src/replica/readiness/hash-checker.ts';
+import type { PeerHttp } from '../../../src/transport/peer-http.ts';
+import { until } from '../../kit/until.ts';
+
+/** The members' IDs are their positions, starting at 0. */
+function clusterOf(...states: { hash: number; revision: number }[]): HashedCluster {
+  const members = states.map((_, i) => ({
+    id: BigInt(i),
+    name: `m${i}`,
+    peerUrls: [`http://127.0.0.1:${2380 + i}`],
+    clientUrls: [],
+    isLearner: false,
+  }));
+  const get = async (url: string | URL) => {
+    const { hash, revision } = states[Number(new URL(url).port) - 2380] ?? {};
+    return { status: 200, body: Buffer.from(JSON.stringify({ hash, header: { revision } })) };
+  };
+  const urlOf = async ({ peerUrls }: { peerUrls: string[] }) => peerUrls[0];
+  return { clusterId: 1n, http: { get, urlOf } as unknown as PeerHttp, members: () => members };
+}
+
+test('a member that is not seeded yet is not compared, but its revision counts', async () => {
+  const stop = new AbortController();
+  const onDiverged = vi.fn(() => stop.abort());
+  const checker = new HashChecker({
+    source: clusterOf({ hash: 1, revision: 5 }),
+    standby: clusterOf({ hash: 1, revision: 5 }, { hash: 2, revision: 9 }),
+    isFollowing: member => member === 0n,
+    intervalSeconds: 0.001,
+    logger: pino({ enabled: false }),
+    report: vi.fn(),
+    onDiverged,
+    signal: stop.signal,
+  });
+  expect(await checker.highestRevision()).toBe(9);
+  const running = checker.run();
+  await until(() => checker.successes.count > 0 || stop.signal.aborted, 'a comparison');
+  stop.abort();
+  await running;
+  expect(onDiverged).not.toHaveBeenCalled();
+});

@@ -1,0 +1,189 @@
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { Etcd3 } from 'etcd3';
+import { expect, test } from 'vitest';
+import { binariesFor } from '../../kit/binaries.ts';
+import { Authority, CertificateFolder } from '../../kit/certs.ts';
+import type { EtcdMember } from '../../kit/cluster.ts';
+import { membersListedBy } from '../../kit/peer-port.ts';
+import { Program } from '../../kit/program.ts';
+import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
+import { ReplicaPair } from '../../kit/replica-pair.ts';
+import { beginSwitchover, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
+import type { Syncer } from '../../kit/syncer.ts';
+import { until } from '../../kit/until.ts';
+import { extraMembers, startSwitchable } from '../switchover/fixture.ts';
+
+const programs = await binariesFor('3.6');
+const PROMOTE = ['promote', '--accept-loss', '--standby-only', '--mode=replica'];
+const FEW_REVISIONS = '--bump-revision=1000';
+
+async function run(...args: string[]) {
+  await using program = new Program([...args, '--json']);
+  const code = await program.exited();
+  const { stdout, stderr } = program;
+  return { code, output: stdout + stderr, report: JSON.parse(stdout || '{}') };
+}
+
+async function succeed(...args: string[]) {
+  const { code, output, report } = await run(...args);
+  expect(code, output).toBe(0);
+  return report;
+}
+
+async function expectRefusal(text: string, ...args: string[]): Promise<void> {
+  expect(await run(...args)).toMatchObject({ code: 3, output: expect.stringContaining(text) });
+}
+
+async function put(
+  pair: ReplicaPair,
+  key: string,
+  member: EtcdMember | undefined,
+): Promise<number> {
+  return JSON.parse(await pair.ctl(['put', key, 'x', '-w', 'json'], member)).header.revision;
+}
+
+/** Returns the keys that the failback has saved. */
+async function failBack(pair: ReplicaPair, syncer: Syncer): Promise<string[]> {
+  syncer.start(['--after-promote']);
+  await syncer.until(({ phase }) => phase === 'promoted');
+  const { dataDir } = syncer;
+  await succeed('failback', '--yes', `--data-dir=${dataDir}`);
+  await untilAllEqual(pair);
+  expect(await pair.ctl(['get', '--prefix', '__etcd_syncer__/'])).toBe('');
+  const folder = readdirSync(dataDir).find(name => name.startsWith('failback-')) ?? '';
+  const lines = readFileSync(join(dataDir, folder, 'changes.jsonl'), 'utf8')
+    .trim()
+    .split('\n');
+  return lines.map(line => JSON.parse(line).key);
+}
+
+test("the most advanced member's data is kept, and another host fails back", async () => {
+  await using pair = await startSwitchable({ programs, size: 3 });
+  const [ahead, down, behind] = pair.members as [EtcdMember, EtcdMember, EtcdMember];
+  const [source] = pair.source.members;
+  const promote = [...PROMOTE, `--standby-peers=${behind.peerUrl}`];
+  await expectRefusal('PROMOTE_STANDBY_SERVED', ...promote);
+  await behind.stop('SIGKILL');
+  const revision = await put(pair, 'last', source);
+  await pair.ctl(['get', 'last'], ahead);
+  await Promise.all([pair.syncer.kill(), down.stop('SIGKILL')]);
+  await put(pair, 'lost', source);
+  await expectRefusal('most members', ...PROMOTE, `--standby-peers=${ahead.peerUrl}`);
+  behind.start();
+  await until(async () => (await membersListedBy(behind)).length === 7, 'the member to start');
+
+  await expectRefusal('the standby of', 'release', '--yes', `--source-peers=${ahead.peerUrl}`);
+  expect(await succeed(...promote, '--dry-run')).toMatchObject({ ready: true, revision });
+  expect(await succeed(...promote)).toMatchObject({ complete: false, revision });
+  expect(await put(pair, 'new', behind)).toBeGreaterThan(revision + 100_000);
+  expect(await pair.ctl(['get', 'last'], behind)).toBe('last\nx\n');
+  expect(await succeed(...promote)).toMatchObject({ promoted_before: true, revision });
+
+  down.start();
+  await until(async () => (await extraMembers(down)).virtual === 0, 'the member to catch up');
+  await using syncer = await pair.createSyncer();
+  expect(await failBack(pair, syncer)).toEqual(['lost']);
+});
+
+test('a member that has missed a failover serves clients again, although the cluster is idle', async () => {
+  await using pair = await startSwitchable({ programs: await binariesFor('3.7'), size: 3 });
+  const [late] = pair.members as [EtcdMember];
+  await Promise.all([late, ...pair.source.members].map(member => member.stop('SIGKILL')));
+  await succeed('promote', '--accept-loss', ...pair.operatorArgs);
+  late.start();
+  await until(async () => (await put(pair, 'new', late)) > 1_000, 'the member to serve');
+});
+
+test('a cluster that was never seeded, or is no standby, is left alone', async () => {
+  await using pair = await ReplicaPair.start({ programs });
+  const [source, standby] = [...pair.source.members, ...pair.members] as [EtcdMember, EtcdMember];
+  await expectRefusal('no virtual members', ...PROMOTE, `--standby-peers=${source.peerUrl}`);
+  await expectRefusal('has no data', ...PROMOTE, `--standby-peers=${standby.peerUrl}`);
+  const report = await succeed('release', `--source-peers=${source.peerUrl}`);
+  expect(report.virtual_members).toEqual([]);
+  expect(await put(pair, 'first', source)).toBe(2);
+  expect((await extraMembers(standby)).virtual).toBe(2);
+});
+
+test("the source's NOSPACE alarm is cleared", async () => {
+  await using pair = await startSwitchable({ programs });
+  await fetch(`${pair.source.endpoints[0]}/v3/maintenance/alarm`, {
+    method: 'POST',
+    body: JSON.stringify({ action: 'ACTIVATE', memberID: '77', alarm: 'NOSPACE' }),
+  });
+  await expect.poll(() => pair.ctl(['alarm', 'list'])).toContain('NOSPACE');
+  await pair.syncer.kill();
+  await succeed(...PROMOTE, FEW_REVISIONS, `--standby-peers=${pair.members[0]?.peerUrl}`);
+  expect(await put(pair, 'new', pair.members[0])).toBeGreaterThan(1_000);
+});
+
+test.each(RUNS_ALL_VERSIONS ? (['3.5', '3.6', '3.7'] as const) : (['3.5'] as const))(
+  'with TLS and auth on %s, a source is released, and its standby is promoted and fails back',
+  async version => {
+    using certs = new CertificateFolder();
+    const authority = await Authority.create('the authority');
+    const ca = certs.write('ca.crt', authority.pem);
+    const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
+    const files = (prefix: string) => [
+      `--${prefix}trusted-ca-file=${ca}`,
+      `--${prefix}cert-file=${cert}`,
+      `--${prefix}key-file=${key}`,
+    ];
+    const client = (prefix: string) => [
+      `--${prefix}cacert=${ca}`,
+      `--${prefix}cert=${cert}`,
+      `--${prefix}key=${key}`,
+      `--${prefix}user=root:secret`,
+    ];
+    await using pair = await ReplicaPair.start({
+      programs: await binariesFor(version),
+      tls: { client: files(''), peer: ['--peer-client-cert-auth', ...files('peer-')] },
+      ctlFlags: client(''),
+      syncerOptions: { scheme: 'https' },
+      syncerArgs: [...client('source-'), ...files('peer-')],
+    });
+    const { syncer } = pair;
+    const [source, standby] = [...pair.source.members, ...pair.members] as [EtcdMember, EtcdMember];
+    await pair.source.etcdctl(['user', 'add', 'root:secret']);
+    await pair.source.etcdctl(['auth', 'enable']);
+    syncer.start();
+    await beginSwitchover(pair);
+    standby.signal('SIGSTOP');
+    const countVirtual = async () =>
+      (await pair.ctl(['member', 'list'], source)).match(/syncer-of/g);
+    await expect.poll(countVirtual).toHaveLength(2);
+    await syncer.kill();
+    standby.signal('SIGCONT');
+
+    const promote = [...PROMOTE, FEW_REVISIONS, ...files('standby-peer-'), ...client('dest-')];
+    await expectRefusal('etcd-syncer release', ...promote, `--standby-peers=${source.peerUrl}`);
+    const release = ['release', `--source-peers=${source.peerUrl}`, ...files('peer-')];
+    expect(await succeed(...release, '--dry-run')).toMatchObject({ released: false });
+    const released = await succeed(...release, '--yes', `--standby-peers=${standby.peerUrl}`);
+    expect(released).toMatchObject({ released: true, warnings: [] });
+    await put(pair, 'after-release', source);
+    syncer.start();
+    expect((await untilOutcome(pair)).step).toBe('rolled-back');
+    await untilAllEqual(pair);
+
+    const watching = new Etcd3({
+      hosts: standby.clientUrl,
+      auth: { username: 'root', password: 'secret' },
+      credentials: {
+        rootCertificate: readFileSync(ca),
+        certChain: readFileSync(cert),
+        privateKey: readFileSync(key),
+      },
+    });
+    using _closing = { [Symbol.dispose]: () => watching.close() };
+    const errors: Error[] = [];
+    (await watching.watch().key('lost').create()).on('error', error => errors.push(error));
+    await syncer.kill();
+    await put(pair, 'lost', source);
+    const { warnings } = await succeed(...promote, `--standby-peers=${standby.peerUrl}`);
+    expect(JSON.stringify(warnings)).not.toContain('could not');
+    await expect.poll(() => errors.join()).toContain('canceled');
+    expect(await failBack(pair, syncer)).toEqual(['lost']);
+  },
+);

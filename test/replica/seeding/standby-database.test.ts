@@ -1,0 +1,124 @@
+import { readFileSync, statSync } from 'node:fs';
+import { buffer } from 'node:stream/consumers';
+import { expect, test } from 'vitest';
+import { readDatabase } from '../../../src/etcd/bbolt/patched-database.ts';
+import { writeStandbyDatabase } from '../../../src/replica/seeding/standby-database.ts';
+import { seededRandom } from '../../kit/load.ts';
+import { Folder, readAll, withTrailer } from '../../storage/snapshot/file.ts';
+import { bucketValue, Image, inlineValue } from '../../storage/snapshot/image.ts';
+import { etcdBuckets, lease, revision, row } from '../../storage/snapshot/records.ts';
+
+const MEMBER = {
+  id: 0xabn,
+  name: 's0',
+  peerUrls: ['http://s0:2380'],
+  clientUrls: [],
+  isLearner: false,
+};
+const IDENTITY = { members: [MEMBER], clusterVersion: '3.6.0', position: { index: 900, term: 7 } };
+const SECRET = 'must-not-reach-the-standby';
+
+/** Returns what a member would receive for a snapshot. */
+async function convert(folder: Folder, snapshot: Buffer) {
+  const file = folder.write(snapshot);
+  const { signal } = new AbortController();
+  const written = await writeStandbyDatabase(folder.path('written'), { file }, IDENTITY, signal);
+  const bytes = await buffer(readDatabase(written));
+  expect(bytes.length).toBe(written.bytes);
+  expect(readFileSync(file).equals(snapshot)).toBe(true);
+  expect(statSync(written.path).mode & 0o777).toBe(0o600);
+  const [before, after] = [await readAll(file), await readAll(folder.write(bytes, 'received'))];
+  const [rowsBefore, rowsAfter] = [before, after].map(({ rows }) =>
+    rows.map(({ record, ...rest }) => ({ ...rest, ...record, value: record?.value.toString() })),
+  );
+  expect(rowsAfter).toEqual(rowsBefore);
+  expect(after.leases).toEqual(before.leases);
+  expect(after.meta).toMatchObject({ ...IDENTITY.position, revision: before.meta.revision });
+  expect([...after.meta.membership.members.values()]).toEqual([MEMBER]);
+  return { bytes, isPatch: written.base !== undefined };
+}
+
+/** Builds a file whose keys lie between free pages, the source's members and an unknown bucket. */
+function randomSnapshot(seed: number, freeShare: number): Buffer {
+  const random = seededRandom(seed);
+  const below = (limit: number): number => Math.floor(random() * limit);
+  const image = new Image(1_024 << (seed % 7));
+  const member = JSON.stringify({ id: 1, peerURLs: [], name: SECRET });
+  const members = bucketValue(image.leaf([{ key: '1', value: member }]));
+  const unknown = bucketValue(image.leaf([{ key: 'k', value: SECRET }]));
+  const leaves = Array.from({ length: 20 + below(8) }, (_, i) => {
+    while (random() < freeShare) image.leaf([row(2, 'deleted', { value: SECRET })]);
+    const value = `${i},`.repeat(below(image.pageSize));
+    return [revision(i + 2), image.leaf([row(i + 2, `key${below(10)}`, { value })])] as const;
+  });
+  const leases = Array.from({ length: below(200) }, (_, i) => lease(BigInt(i + 1), 60));
+  const key = bucketValue(image.branch(leaves));
+  etcdBuckets(image, { key, members, unknown, lease: bucketValue(image.tree(leases, 20)) });
+  return seed % 2 === 0 ? withTrailer(image.build()) : image.build();
+}
+
+test.each([
+  ['a dense file is patched', 0.1, true],
+  ['a sparse file is rewritten', 0.7, false],
+])('%s, and only its data reaches the members', async (_, freeShare, isPatch) => {
+  using folder = new Folder();
+  for (let seed = 1; seed <= 21; seed += 1) {
+    const received = await convert(folder, randomSnapshot(seed, freeShare));
+    expect(received.isPatch, `seed ${seed}`).toBe(isPatch);
+    expect(received.bytes.includes(SECRET), `seed ${seed}`).toBe(false);
+  }
+});
+
+type Child = readonly [Buffer, number];
+
+function leaf(image: Image, main: number): Child {
+  return [revision(main), image.leaf([row(main, 'k', { value: 'v'.repeat(40_000) })])];
+}
+
+function branch(image: Image, first: Child, ...others: Child[]): Child {
+  return [first[0], image.branch([first, ...others])];
+}
+
+function withKeys(children: (image: Image) => Child[]): Buffer {
+  const image = new Image();
+  etcdBuckets(image, { key: bucketValue(image.branch(children(image))) });
+  return image.build();
+}
+
+test.each<[string, boolean, (image: Image) => Child[]]>([
+  ['no flaw', true, at => [leaf(at, 2), leaf(at, 4)]],
+  [
+    "a branch key below its child's first",
+    false,
+    at => [leaf(at, 2), [revision(3), leaf(at, 4)[1]]],
+  ],
+  ['leaves at different depths', false, at => [leaf(at, 2), branch(at, leaf(at, 3), leaf(at, 4))]],
+  ['a branch with one child', false, at => [leaf(at, 2)]],
+])('a readable tree with %s is kept: %s', async (_, isPatch, children) => {
+  using folder = new Folder();
+  expect((await convert(folder, withKeys(children))).isPatch).toBe(isPatch);
+});
+
+test('an inline key bucket is rewritten', async () => {
+  using folder = new Folder();
+  const image = new Image();
+  etcdBuckets(image, { key: inlineValue([row(2, 'k')]) });
+  expect((await convert(folder, image.build())).isPatch).toBe(false);
+});
+
+test('a damaged page among the keys is found before anything is sent', async () => {
+  using folder = new Folder();
+  const file = folder.write(withKeys(at => [[revision(2), at.allocate()], leaf(at, 3)]));
+  const { signal } = new AbortController();
+  const writing = writeStandbyDatabase(folder.path('written'), { file }, IDENTITY, signal);
+  await expect(writing).rejects.toMatchObject({ code: 'SNAPSHOT_DAMAGED' });
+});
+
+test("a patch is not applied to another snapshot that has taken its file's name", async () => {
+  using folder = new Folder();
+  const file = folder.write(randomSnapshot(2, 0));
+  const { signal } = new AbortController();
+  const written = await writeStandbyDatabase(folder.path('written'), { file }, IDENTITY, signal);
+  folder.write(randomSnapshot(2, 0.5));
+  await expect(readDatabase(written).next()).rejects.toThrow('replaced after it was verified');
+});

@@ -1,0 +1,193 @@
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import { binariesFor } from '../../kit/binaries.ts';
+import { bulkKey, forEachKey } from '../../kit/bulk.ts';
+import { longTest } from '../../kit/long.ts';
+import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
+import { SmallDisk } from '../../kit/small-disk.ts';
+import type { Syncer } from '../../kit/syncer.ts';
+import { until } from '../../kit/until.ts';
+import { HaInstances } from '../kit/ha-instances.ts';
+import { command, succeed } from '../kit/operator.ts';
+
+const programs = await binariesFor('3.6');
+const SMALL_LOG = ['--log-max-size=4MiB'];
+const SHORT_SOURCE_LOG = ['--snapshot-count=10', '--snapshot-catchup-entries=5'];
+const hasNoDisk = SmallDisk.unavailableReason() !== undefined;
+
+async function startCaughtUp(options: Omit<ReplicaPairOptions, 'programs'>): Promise<ReplicaPair> {
+  const pair = await ReplicaPair.start({ programs, ...options });
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  return pair;
+}
+
+/** Writes `count` values of 50 kB, and then the key `last`. */
+async function write({ source }: ReplicaPair, count: number): Promise<void> {
+  await forEachKey({ endpoints: source.endpoints, from: 0, to: count }, (client, number) =>
+    client.put(bulkKey(number)).value('x'.repeat(50_000)).exec(),
+  );
+  await source.etcdctl(['put', 'last', String(count)]);
+}
+
+/** Writes three times as much as the log holds, so that the source's leader sends a snapshot instead. */
+async function outrunLog(pair: ReplicaPair, syncer: Syncer): Promise<void> {
+  await write(pair, 300);
+  // A new leadership probes the learner, and so finds out that it is behind.
+  for (const member of pair.source.members) {
+    await member.stop();
+    member.start();
+  }
+  await until(async () => (await pair.source.etcdctl(['get', 'last'])) !== '', 'the source');
+  const [{ Status }] = JSON.parse(await pair.source.etcdctl(['endpoint', 'status', '-w', 'json']));
+  await until(async () => {
+    await pair.source.etcdctl(['put', 'tick', '']);
+    return (await syncer.status()).positions.durable > Status.raftIndex;
+  }, 'the log to continue after a snapshot');
+}
+
+async function stopAll(members: ReplicaPair['members']): Promise<void> {
+  for (const member of members) await member.stop('SIGKILL');
+}
+
+async function expectFailover(pair: ReplicaPair, count: number): Promise<void> {
+  for (const member of pair.members) member.start();
+  await succeed(pair, 'promote', '--accept-loss');
+  expect(await pair.ctl(['get', 'last', '--print-value-only'])).toBe(`${count}\n`);
+}
+
+test('a failover has the writes from an outage of the standby', async () => {
+  await using pair = await startCaughtUp({ syncerArgs: SMALL_LOG });
+  await stopAll(pair.members);
+  await write(pair, 55);
+  await pair.syncer.until(({ lag }) => lag.entries > 55);
+  await stopAll(pair.source.members);
+  // Nothing may be trimmed meanwhile.
+  await sleep(5_500);
+  await expectFailover(pair, 55);
+});
+
+test('a log that is full at startup is drained, with a snapshot only for a member that lost its disk', async () => {
+  await using pair = await startCaughtUp({});
+  const { syncer } = pair;
+  await write(pair, 100);
+  await pair.untilEqual();
+  await syncer.kill();
+  await write(pair, 200);
+  syncer.output = '';
+  syncer.start(SMALL_LOG);
+  await syncer.caughtUp();
+  await pair.untilEqual();
+  expect(syncer.output).not.toContain('sending snapshot');
+
+  for (const member of pair.members) await pair.loseDisk(member);
+  await write(pair, 250);
+  await syncer.until(({ log_full }) => log_full === true);
+  for (const member of pair.members) member.start();
+  await syncer.caughtUp();
+  await pair.untilEqual();
+});
+
+for (const [run, size, restarts] of [
+  [test, 1, true],
+  [longTest, 1, false],
+  [longTest, 3, true],
+] as const) {
+  run(
+    `a failover sends the snapshot that replaced the log (${size} members, restart: ${restarts})`,
+    async () => {
+      await using pair = await startCaughtUp({
+        size,
+        sourceFlags: SHORT_SOURCE_LOG,
+        syncerArgs: SMALL_LOG,
+      });
+      const { syncer } = pair;
+      await stopAll(pair.members);
+      await outrunLog(pair, syncer);
+      await stopAll(pair.source.members);
+      if (restarts) {
+        await syncer.kill();
+        syncer.start();
+        await syncer.until(() => true);
+      }
+      await expectFailover(pair, 300);
+    },
+  );
+}
+
+test.skipIf(hasNoDisk)(
+  'the log does not fill a small disk, whether the standby is up or down',
+  async () => {
+    using disk = SmallDisk.mount(300);
+    await using pair = await startCaughtUp({ syncerOptions: { dataDir: disk.dataDir } });
+    const { syncer } = pair;
+    disk.resize(24);
+    for (let i = 0; i < 3; i += 1) {
+      await write(pair, 180);
+      await syncer.caughtUp();
+    }
+    await stopAll(pair.members);
+    await write(pair, 520);
+    await syncer.until(({ verdict }) => verdict?.code === 'LOG_FULL');
+    expect(syncer.output).toContain('the disk of --data-dir is nearly full');
+    for (const member of pair.members) member.start();
+    await syncer.caughtUp();
+    await pair.untilEqual();
+  },
+);
+
+test.skipIf(hasNoDisk)('a failover that cannot write to the disk says so', async () => {
+  using disk = SmallDisk.mount(300);
+  await using pair = await startCaughtUp({ syncerOptions: { dataDir: disk.dataDir } });
+  const { snapshots } = new DataDir(disk.dataDir);
+  await until(() => readdirSync(snapshots).length === 0, 'the snapshot to be deleted');
+  await stopAll(pair.source.members);
+  await pair.syncer.until(({ verdict }) => verdict?.state === 'bad');
+  disk.resize(1);
+  expect(() => writeFileSync(join(disk.dataDir, 'filler'), Buffer.alloc(1024 ** 2))).toThrow(
+    'ENOSPC',
+  );
+  const { output } = await command(pair, 'promote', '--accept-loss');
+  expect(output).toMatch(/(DATA_DIR|LOG_WRITE): .*ENOSPC/);
+});
+
+longTest(
+  'an instance that is several logs behind takes over, and reseeds only if its record is outdated',
+  async () => {
+    await using ha = await HaInstances.create({ programs, syncerArgs: SMALL_LOG });
+    const { active, passive } = await ha.settle();
+    await passive.until(({ verdict }) => verdict?.state === 'good');
+    await passive.kill();
+    await write(ha.pair, 250);
+    await ha.pair.untilEqual();
+    await active.kill();
+    await write(ha.pair, 200);
+    const [own, latest] = [passive, active].map(({ dataDir }) =>
+      readFileSync(new DataDir(dataDir).standby, 'utf8'),
+    );
+    ha.start(passive);
+    await passive.caughtUp();
+    await ha.pair.untilEqual();
+    expect(passive.output.includes('STANDBY_BEGINS_ANEW')).toBe(own !== latest);
+  },
+);
+
+longTest(
+  'a passive instance warns while only the active one has what the standby needs',
+  async () => {
+    await using ha = await HaInstances.create({
+      programs,
+      sourceFlags: SHORT_SOURCE_LOG,
+      syncerArgs: SMALL_LOG,
+    });
+    const { active, passive } = await ha.settle();
+    await stopAll(ha.pair.members);
+    await outrunLog(ha.pair, active);
+    await passive.until(({ verdict }) => verdict?.text.includes('may lack entries') === true);
+    for (const member of ha.pair.members) member.start();
+    await passive.until(({ verdict }) => verdict?.state === 'good');
+  },
+);

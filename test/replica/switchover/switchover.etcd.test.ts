@@ -1,0 +1,172 @@
+import { expect, test } from 'vitest';
+import { binariesFor } from '../../kit/binaries.ts';
+import { CertificateFolder } from '../../kit/certs.ts';
+import { createEtcdPki, pairTls } from '../../kit/etcd-pki.ts';
+import { longTest } from '../../kit/long.ts';
+import { Program } from '../../kit/program.ts';
+import { ReplicaPair } from '../../kit/replica-pair.ts';
+import {
+  checkSwitchover,
+  post,
+  snapshotsSent,
+  switchOver,
+  untilAllEqual,
+  untilOutcome,
+  untilSwitchable,
+} from '../../kit/switchover.ts';
+import { until } from '../../kit/until.ts';
+import { ClientsOnBothSides } from './clients.ts';
+import { recordedStep, startSwitchable, untilRoles, whileAdopted } from './fixture.ts';
+
+const programs = await binariesFor('3.6');
+
+function allMembers({ source, members }: ReplicaPair) {
+  return [...source.members, ...members];
+}
+
+/** Writes at every member, and waits until all of them have the same data. */
+async function expectOneCluster(pair: ReplicaPair): Promise<void> {
+  for (const member of allMembers(pair)) {
+    const put = () => pair.ctl(['put', member.name, 'x'], member);
+    await until(async () => (await put()) === 'OK\n', `a write at ${member.name}`);
+  }
+  await untilAllEqual(pair);
+}
+
+async function thereAndBack(version: string, size: number): Promise<void> {
+  const programs = await binariesFor(version);
+  await using pair = await startSwitchable({ programs, size, sourceSize: size });
+  const lastMembers = [...pair.source.members.slice(-1), ...pair.members.slice(-1)];
+  using clients = await ClientsOnBothSides.start(lastMembers);
+  const seeded = snapshotsSent(pair);
+  expect(seeded).toBeGreaterThan(0);
+  const { last_errors: errorsAtStart } = await pair.syncer.status();
+  for (const roles of ['reversed', 'configured'] as const) {
+    await switchOver(pair);
+    await untilRoles(pair, roles);
+    await clients.untilWriting();
+    await clients.untilRenewing();
+  }
+  await clients.assertOneHistory(allMembers(pair));
+  await untilAllEqual(pair);
+  expect(clients.errors).toEqual([]);
+  expect(snapshotsSent(pair)).toBe(seeded);
+  expect((await pair.syncer.status()).last_errors).toEqual(errorsAtStart);
+}
+
+const THERE_AND_BACK = 'clients on both sides work through a switchover and back: etcd %s, size %i';
+// Not concurrent: on an overloaded machine, the pause exceeds etcd's request timeout.
+test.each([['3.7', 3]])(THERE_AND_BACK, thereAndBack);
+longTest.each([
+  ['3.5', 3],
+  ['3.6', 3],
+  ['3.6', 1],
+])(THERE_AND_BACK, thereAndBack);
+
+test.concurrent('the reversed direction survives restarts with unchanged options', async () => {
+  // etcd 3.5 rebuilds its member list differently from later versions when it restarts.
+  await using pair = await startSwitchable({ programs: await binariesFor('3.5') });
+  const seeded = snapshotsSent(pair);
+  await switchOver(pair);
+  expect(await pair.syncer.kill('SIGTERM')).toBe(0);
+  await pair.ctl(['put', 'meanwhile', '1']);
+  pair.syncer.start();
+  await untilRoles(pair, 'reversed');
+  await expectOneCluster(pair);
+
+  await pair.syncer.kill();
+  for (const member of pair.source.members) {
+    await member.stop('SIGKILL');
+    member.start();
+  }
+  pair.syncer.start();
+  await untilRoles(pair, 'reversed');
+  await expectOneCluster(pair);
+
+  await switchOver(pair);
+  await untilRoles(pair, 'configured');
+  await expectOneCluster(pair);
+  expect(snapshotsSent(pair)).toBe(seeded);
+});
+
+test.concurrent('clusters with auth and a CA each switch over, restart and switch back', async () => {
+  using folder = new CertificateFolder();
+  const tls = pairTls(await createEtcdPki(folder, 'a'), await createEtcdPki(folder, 'b'));
+  await using pair = await ReplicaPair.start({ programs, ...tls });
+  for (const command of ['user add root:secret', 'user grant-role root root', 'auth enable'])
+    await pair.source.etcdctl(command.split(' '));
+  pair.source.ctlFlags = [...tls.ctlFlags, '--user=root:secret'];
+  const login = ['--source-user=root', `--source-password-file=${pair.secretFile('secret')}`];
+  pair.syncer.start(login);
+  await untilSwitchable(pair);
+  const seeded = snapshotsSent(pair);
+
+  await switchOver(pair);
+  await expectOneCluster(pair);
+  await pair.syncer.kill();
+  pair.syncer.start(login);
+  await expectOneCluster(pair);
+  await switchOver(pair);
+  await expectOneCluster(pair);
+  expect((await pair.syncer.status()).switchover).toMatchObject({ count: 2, reversed: false });
+  expect(snapshotsSent(pair)).toBe(seeded);
+});
+
+test.concurrent('a refused switchover changes nothing', async () => {
+  await using pair = await startSwitchable({ programs });
+  const { source, standby } = await checkSwitchover(pair);
+  const expectRefusal = async (reason: string, from = source.cluster_id): Promise<void> => {
+    const refusal = new RegExp(`SWITCHOVER_REFUSED.*${reason}`, 's');
+    await expect(post(pair, '/v1/switchover', { from })).rejects.toThrow(refusal);
+    expect(recordedStep(pair)).toBe('none');
+  };
+  const restart = async (args: readonly string[]): Promise<void> => {
+    await pair.syncer.kill();
+    pair.syncer.start(args);
+    await pair.syncer.caughtUp();
+  };
+  await expectRefusal(`the source is cluster ${source.cluster_id}`, standby.cluster_id);
+  await expect(post(pair, '/v1/switchover/abort')).rejects.toThrow('no switchover is in progress');
+  await expect(post(pair, '/v1/switchover/force')).rejects.toThrow('no switchover is waiting');
+
+  await restart([`--switchover-listen-peer-urls=${source.virtual_peer_urls[0]}`]);
+  await expectRefusal('needs 2 virtual members');
+  await restart([]);
+
+  await pair.members[0]?.stop('SIGKILL');
+  await expectRefusal('a member of the standby is unreachable');
+  pair.members[0]?.start();
+  await untilSwitchable(pair);
+  await untilRoles(pair, 'configured');
+
+  await using promote = new Program(['promote', ...pair.operatorArgs]);
+  expect(await promote.exited()).toBe(0);
+  await expectRefusal('has been promoted');
+});
+
+test.concurrent('a standby that is newer than its source cannot switch over', async () => {
+  const options = { programs: await binariesFor('3.5'), standbyPrograms: programs };
+  await using pair = await ReplicaPair.start(options);
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  expect((await checkSwitchover(pair)).blockers.join()).toContain('run etcd 3.5 and 3.6');
+});
+
+test.concurrent("an abort restores the source's membership without a failed write", async () => {
+  await using pair = await startSwitchable({ programs });
+  using clients = await ClientsOnBothSides.start(allMembers(pair));
+  await whileAdopted(pair, async () => {
+    await pair.source.etcdctl(['put', 'while-adopted', '1']);
+    await expect(checkSwitchover(pair)).rejects.toThrow('SWITCHOVER_UNDER_WAY');
+    await post(pair, '/v1/switchover/abort');
+  });
+  expect(await untilOutcome(pair)).toMatchObject({
+    step: 'rolled-back',
+    error: { code: 'SWITCHOVER_FAILED', message: expect.stringContaining('aborted') },
+  });
+  await untilRoles(pair, 'configured');
+  await clients.untilWriting();
+  await clients.untilRenewing();
+  await clients.assertOneHistory(allMembers(pair));
+  expect(clients.errors).toEqual([]);
+});
