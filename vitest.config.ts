@@ -3,6 +3,9 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type Reporter, type TestSpecification } from 'vitest/node';
+import { NotRunReporter } from './test/kit/not-run.ts';
+import { requirements } from './test/kit/requirements.ts';
+import { IS_NIGHTLY, startsServers, TIER, TIERS, type Tier, tierOf } from './test/kit/tiers.ts';
 
 /** Prints why a test that passed at its second try had failed: Vitest only counts the tries. */
 const firstFailures: Reporter = {
@@ -14,7 +17,7 @@ const firstFailures: Reporter = {
   },
 };
 
-/** Under `npm run test:all`, each of these files takes about a third of the whole run. */
+/** In the nightly run, each of these files takes about a third of the whole run. */
 const LONGEST = /\/(planted|resync)\.etcd\.test\.ts$/;
 
 /** Starts the longest files first. In a new clone, Vitest knows only the files' sizes. */
@@ -25,61 +28,36 @@ class LongestFirst extends BaseSequencer {
   }
 }
 
-const WITH_SERVERS = ['test/**/*.etcd.test.ts'];
-
-/** The files with servers that `npm test` runs: the main path of each configuration, and the oracle. */
-const QUICK = [
-  'mirror/ha/takeover',
-  'mirror/writer/writer',
-  'oracle/oracle',
-  'replica/follow',
-  'replication/{matrix,snapshot}',
-  'sources/watch/follow',
-  'sources/zookeeper/follow',
-].map(files => `test/${files}.etcd.test.ts`);
+const FILES = readdirSync(join(import.meta.dirname, 'test'), { recursive: true, encoding: 'utf8' })
+  .filter(name => name.endsWith('.test.ts'))
+  .map(name => {
+    const path = join('test', name);
+    const text = readFileSync(join(import.meta.dirname, path), 'utf8');
+    return { path, tier: tierOf(path, text), project: projectOf(path, text) };
+  });
 
 /**
- * The files that only `npm run test:all` runs, so that CI ends within an hour on a slow machine.
- * Most of them take minutes to go through the variants of one topic.
+ * A file that mocks a module, or counts timers, which an earlier file's closing connections may
+ * still set, needs a process of its own. All others share loaded modules.
  */
-const EXTENDED = [
-  'history/{oracle,space}',
-  'mirror/ha/{graceful-takeover,zookeeper}',
-  'mirror/promote/hostile-source',
-  'replication/bad-input-{destination,local,source}',
-  'replication/{auth-logins,lift,moved-clients,new-standby,other-history,snapshot-faults}',
-  'sources/watch/{diverged-history,ha,permissions,side-by-side}',
-  'sources/zookeeper/{histories,preflight,registry,server-faults,stopped}',
-  'transport/hostile-process',
-].map(files => `test/${files}.etcd.test.ts`);
+function projectOf(path: string, text: string): 'pure' | 'pure-mocked' | 'etcd' {
+  if (startsServers(path)) return 'etcd';
+  return /vi\.(mock|getTimerCount)\(/.test(text) ? 'pure-mocked' : 'pure';
+}
 
-/** The files without servers that `npm test` leaves to `test:rest`: each needs over five seconds of CPU. */
-const SLOW = [
-  'deploy/{helm-switchover,package,promtool}',
-  'etcd/wire/{captured,redact-passwords}',
-  'replication/tls',
-  'sources/raft/password-memory',
-  'storage/state/many-keys',
-  'surface',
-  'transport/fake-leader',
-].map(files => `test/${files}.test.ts`);
+function filesOf(tier: Tier): string[] {
+  return FILES.filter(file => file.tier === tier).map(({ path }) => path);
+}
 
-/**
- * The files that mock a module, or count timers, which an earlier file's closing connections may
- * still set. Each needs a process of its own; all others share loaded modules.
- */
-const MOCKING = readdirSync(join(import.meta.dirname, 'test'), {
-  recursive: true,
-  encoding: 'utf8',
-})
-  .filter(file => file.endsWith('.test.ts'))
-  .map(file => join('test', file))
-  .filter(file =>
-    /vi\.(mock|getTimerCount)\(/.test(readFileSync(join(import.meta.dirname, file), 'utf8')),
-  );
+const TAGS = [...TIERS.map(name => ({ name })), ...requirements()];
 
-/** `quick` for `npm test`, `rest` for `npm run test:rest`; without it, all files run. */
-const PART = process.env.TEST_PART;
+/** The nightly run repeats the other tiers, on every release. */
+function project(name: ReturnType<typeof projectOf>) {
+  const include = FILES.filter(file => file.project === name)
+    .filter(({ tier }) => TIER === undefined || IS_NIGHTLY || tier === TIER)
+    .map(({ path }) => path);
+  return { name, include, tags: TAGS };
+}
 
 /** By default, `expect.poll` gives up after a second. */
 const EXPECT = { poll: { timeout: 60_000 } };
@@ -96,27 +74,23 @@ const WITHOUT_SERVERS = {
 
 export default defineConfig({
   test: {
-    reporters: ['default', firstFailures],
+    reporters: ['default', firstFailures, new NotRunReporter(filesOf)],
     sequence: { sequencer: LongestFirst },
     projects: [
       {
         test: {
           ...WITHOUT_SERVERS,
-          name: 'pure',
-          include: PART === 'rest' ? SLOW : ['test/**/*.test.ts'],
-          exclude: [...WITH_SERVERS, ...MOCKING, ...(PART === 'quick' ? SLOW : [])],
+          ...project('pure'),
           isolate: false,
         },
       },
       {
-        test: { ...WITHOUT_SERVERS, name: 'pure-mocked', include: PART === 'rest' ? [] : MOCKING },
+        test: { ...WITHOUT_SERVERS, ...project('pure-mocked') },
       },
       {
         test: {
-          name: 'etcd',
-          globalSetup: ['test/kit/in-memory.ts', 'test/kit/lines.setup.ts'],
-          include: PART === 'quick' ? QUICK : WITH_SERVERS,
-          exclude: PART === 'rest' ? [...QUICK, ...EXTENDED] : [],
+          ...project('etcd'),
+          globalSetup: ['test/kit/in-memory.ts', 'test/kit/servers.setup.ts'],
           sequence: { groupOrder: 1 },
           // These files mostly wait for real servers, so more run at once than there are cores.
           maxWorkers: 6,

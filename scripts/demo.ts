@@ -111,7 +111,7 @@ async function keepRunning(pair: Pair, etcdctl: string): Promise<void> {
 
 async function main(): Promise<number> {
   const isReplica = process.argv.includes('--mode=replica');
-  const release = await anyBinaries(isReplica ? '3.5' : '3.4', '3.5.30').catch((error: Error) => {
+  const release = await anyBinaries(isReplica ? '3.5' : '3.4').catch((error: Error) => {
     console.error(`${error.message}\n${HOW_TO_PROVIDE_ETCD}`);
   });
   if (release === undefined) return 3;

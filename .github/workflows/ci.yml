@@ -31,34 +31,16 @@ jobs:
       - run: etcd-syncer version
 
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        parts: [static quick, newer-node, 'ci:1/3', 'ci:2/3', 'ci:3/3']
     runs-on: ubuntu-latest
-    timeout-minutes: 90
+    timeout-minutes: 35
     steps:
       - uses: actions/checkout@v4
         with:
           persist-credentials: false
 
-      - uses: actions/setup-node@v4
-        with:
-          node-version: '20'
-          cache: npm
-
-      # Runs ZooKeeper. Maven, which downloads it, is part of the runner image.
-      - uses: actions/setup-java@v4
-        with:
-          distribution: temurin
-          java-version: '17'
-
-      - name: Cache etcd binaries and ZooKeeper jars
-        uses: actions/cache@v4
-        with:
-          path: ~/.cache/etcd-syncer
-          key: servers-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('test/kit/binaries*.ts', 'test/sources/zookeeper/kit/jars.ts') }}
-
-      # Fails if a release is unavailable, whereas the tests would skip it.
-      - run: npm run etcd
-
-      - run: .ci/run
-        env:
-          # Ubuntu's AppArmor policy allows Chrome's sandbox, but not that of the image's Chromium.
-          CHROMIUM_BIN: /usr/bin/google-chrome
+      - uses: ./.github/actions/test-tools
+      - run: .ci/run ${{ matrix.parts }}

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { loadInBulk } from '../../bench/bulk-load.ts';
 import { expectSameKeys } from '../../bench/compare.ts';

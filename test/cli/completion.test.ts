@@ -1,3 +1,4 @@
+// @module-tag ci
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,46 +23,32 @@ function completionFor(shell: string): Promise<string> {
   return runCommand(process.execPath, [MAIN, 'completion', shell]);
 }
 
-test.runIf(BASH !== undefined).each([
+test.each([
   [['prom'], 'promote'],
   [['promote', '--accept-l'], '--accept-loss'],
-])(
-  'bash completes %j with %s',
-  async (words, expected) => {
-    const script = [
-      await completionFor('bash'),
-      `COMP_WORDS=(etcd-syncer ${words.join(' ')}); COMP_CWORD=${words.length}`,
-      '_etcd_syncer',
-      `printf '%s\\n' "\${COMPREPLY[@]}"`,
-    ];
-    const offered = await runCommand(BASH!, ['-fc', script.join('\n')]);
-    expect(offered.split('\n')).toContain(expected);
-  },
-  60_000,
-);
+])('bash completes %j with %s', { tags: ['bash'] }, async (words, expected) => {
+  const script = [
+    await completionFor('bash'),
+    `COMP_WORDS=(etcd-syncer ${words.join(' ')}); COMP_CWORD=${words.length}`,
+    '_etcd_syncer',
+    `printf '%s\\n' "\${COMPREPLY[@]}"`,
+  ];
+  const offered = await runCommand(BASH!, ['-fc', script.join('\n')]);
+  expect(offered.split('\n')).toContain(expected);
+});
 
-test.runIf(ZSH !== undefined).each([
+test.each([
   ['prom', 'promote'],
   ['promote --accept-l', 'promote --accept-loss'],
   ['log dump --from-w', 'log dump --from-wal'],
   ['run --config pa', 'run --config pair.yaml'],
   ['run --config=pa', 'run --config=pair.yaml'],
   ['run --data-dir=var/s', 'run --data-dir=var/state'],
-])(
-  'zsh completes "%s" to "%s"',
-  async (typed, expected) => {
-    const cwd = mkdtempSync(join(tmpdir(), 'etcd-syncer-completion-'));
-    onTestFinished(() => rmSync(cwd, { recursive: true }));
-    mkdirSync(join(cwd, 'var/state'), { recursive: true });
-    writeFileSync(join(cwd, 'pair.yaml'), '');
-    writeFileSync(join(cwd, 'completion'), await completionFor('zsh'));
-    expect(await runCommand(ZSH!, ['-fc', TYPE_IN_ZSH, ZSH!, typed], { cwd })).toBe(expected);
-  },
-  60_000,
-);
-
-for (const [name, shell] of Object.entries({ bash: BASH, zsh: ZSH })) {
-  test.runIf(shell === undefined)(`not run: ${name} is not on the PATH`, () => {
-    expect(shell).toBeUndefined();
-  });
-}
+])('zsh completes "%s" to "%s"', { tags: ['zsh'] }, async (typed, expected) => {
+  const cwd = mkdtempSync(join(tmpdir(), 'etcd-syncer-completion-'));
+  onTestFinished(() => rmSync(cwd, { recursive: true }));
+  mkdirSync(join(cwd, 'var/state'), { recursive: true });
+  writeFileSync(join(cwd, 'pair.yaml'), '');
+  writeFileSync(join(cwd, 'completion'), await completionFor('zsh'));
+  expect(await runCommand(ZSH!, ['-fc', TYPE_IN_ZSH, ZSH!, typed], { cwd })).toBe(expected);
+});

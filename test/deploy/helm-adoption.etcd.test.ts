@@ -1,3 +1,4 @@
+// @module-tag ci
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished } from 'vitest';
@@ -7,7 +8,7 @@ import { freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { headerOf, OrdinaryPair } from '../replica/kit/ordinary-pair.ts';
-import { HELM, render, temporaryFolder } from './helm.ts';
+import { render, temporaryFolder } from './helm.ts';
 import { podOf } from './helm-pod.ts';
 
 const PEER_PORTS = 13;
@@ -81,7 +82,7 @@ async function install(pair: OrdinaryPair, mode: string): Promise<readonly [Loca
   return pods;
 }
 
-describe.runIf(HELM !== undefined)("with the chart's configuration", () => {
+describe("with the chart's configuration", { tags: ['helm'] }, () => {
   longTest(
     'a standby is adopted, switches over with one pod and with two, and is released',
     async () => {

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest';
 import { CLUSTERS, MEMBERS, STANDBY_MEMBERS } from './chart-values.ts';
-import { containerOf, find, HELM, notesOf, render } from './helm.ts';
+import { containerOf, find, notesOf, render } from './helm.ts';
 import { loadPod, podOf, virtualPortsOf } from './helm-pod.ts';
 
 const { values } = CLUSTERS.adoptedHa;
 const HOSTS = [0, 1].map(i => `east-etcd-syncer-${i}.standby.example`);
 
-describe.runIf(HELM !== undefined)('an adopted standby', () => {
+describe('an adopted standby', { tags: ['helm'] }, () => {
   test.each([undefined, '3000-3015', '2390-2395'])(
     "with the port range %s, a pod's Services serve the ports that the program derives",
     range => {

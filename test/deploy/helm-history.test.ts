@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { CLUSTERS } from './chart-values.ts';
-import { containerOf, HELM, render } from './helm.ts';
+import { containerOf, render } from './helm.ts';
 import { loadPod, podOf } from './helm-pod.ts';
 
-describe.runIf(HELM !== undefined)('historyRetention', () => {
+describe('historyRetention', { tags: ['helm'] }, () => {
   test.each([
     ['plain', {}, 0, '1024Mi'],
     ['plain', { historyRetention: 0 }, 0, '1024Mi'],

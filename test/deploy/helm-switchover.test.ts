@@ -1,6 +1,7 @@
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import { CLUSTERS, MEMBERS, STANDBY_MEMBERS } from './chart-values.ts';
-import { find, HELM, notesOf, render } from './helm.ts';
+import { find, notesOf, render } from './helm.ts';
 import { loadPod, podOf } from './helm-pod.ts';
 
 const { values } = CLUSTERS.replicaHaSwitchover;
@@ -15,7 +16,7 @@ function urlsOf(ordinal: number, domain = 'switchover.example', ports = [2580, 2
   return ports.map(port => `https://east-etcd-syncer-${ordinal}.${domain}:${port}`);
 }
 
-describe.runIf(HELM !== undefined)('switchovers with several pods', () => {
+describe('switchovers with several pods', { tags: ['helm'] }, () => {
   test('each pod advertises its own URLs, and the notes list them all', () => {
     expect([advertisedBy(0), advertisedBy(1)]).toEqual([urlsOf(0), urlsOf(1)]);
     expect(notesOf(values)).toContain(`:\n\n  ${[...urlsOf(0), ...urlsOf(1)].join('\n  ')}\n\n`);

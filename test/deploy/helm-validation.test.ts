@@ -5,7 +5,7 @@ import { optionWarnings } from '../../src/config/warnings.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { CLUSTERS } from './chart-values.ts';
 import { readText } from './files.ts';
-import { HELM, render } from './helm.ts';
+import { render } from './helm.ts';
 import { loadPod, type Pod, podOf } from './helm-pod.ts';
 
 /*
@@ -56,18 +56,9 @@ test.each(Object.entries(EXPECTED))(
   },
 );
 
-if (HELM === undefined) {
-  test('not run: comparison of the stored configurations with the chart, no helm on the PATH', () => {
-    expect(HELM).toBeUndefined();
-  });
-} else {
-  test('the stored configurations match what the chart renders', async () => {
-    const pods = Object.entries(CLUSTERS).map(([kind, { values }]) => [
-      kind,
-      podOf(render(values)),
-    ]);
-    await expect(`${JSON.stringify(Object.fromEntries(pods), null, 2)}\n`).toMatchFileSnapshot(
-      STORED,
-    );
-  });
-}
+test('the stored configurations match what the chart renders', { tags: ['helm'] }, async () => {
+  const pods = Object.entries(CLUSTERS).map(([kind, { values }]) => [kind, podOf(render(values))]);
+  await expect(`${JSON.stringify(Object.fromEntries(pods), null, 2)}\n`).toMatchFileSnapshot(
+    STORED,
+  );
+});

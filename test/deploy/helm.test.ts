@@ -5,16 +5,7 @@ import { CHART_SCHEMA, withConfigSchema } from '../../scripts/chart-schema.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { CHART, CLUSTERS, type ClusterKind, STANDBY_MEMBERS } from './chart-values.ts';
 import { ROOT, readText, readYaml } from './files.ts';
-import {
-  type Container,
-  containerOf,
-  find,
-  HELM,
-  lint,
-  notesOf,
-  type Resource,
-  render,
-} from './helm.ts';
+import { type Container, containerOf, find, lint, notesOf, type Resource, render } from './helm.ts';
 import { loadPod, podOf, virtualPortsOf } from './helm-pod.ts';
 
 const SECRET_KEYS = ['ca.crt', 'tls.crt', 'tls.key', 'token'];
@@ -71,7 +62,7 @@ function egressPorts(all: readonly Resource[]): unknown[] {
 
 const kinds = Object.entries(CLUSTERS) as [string, ClusterKind][];
 
-describe.runIf(HELM !== undefined)('the rendered chart', () => {
+describe('the rendered chart', { tags: ['helm'] }, () => {
   test.each(kinds)('%s: passes helm lint', (_, { values }) => {
     expect(lint(values)).toContain('0 chart(s) failed');
   });
@@ -493,8 +484,4 @@ describe.runIf(HELM !== undefined)('the rendered chart', () => {
   ] as const)('%s with %j is rejected', (kind, more, reason) => {
     expect(() => render({ ...CLUSTERS[kind].values, ...more })).toThrow(reason);
   });
-});
-
-test.runIf(HELM === undefined)('not run: no helm on the PATH or in HELM_BIN', () => {
-  expect(HELM).toBeUndefined();
 });

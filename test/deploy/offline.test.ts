@@ -4,6 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import { findProgram } from '../kit/find-program.ts';
 import { ROOT } from './files.ts';
 
 const UNIT = 'etcd-syncer.service';
@@ -27,15 +28,11 @@ interface Rendered {
   };
 }
 
-/** The installed program and subcommand that run kustomize. */
-const KUSTOMIZE = [['kubectl', 'kustomize'] as const, ['kustomize', 'build'] as const].find(
-  ([program, command]) => spawnSync(program, [command, '--help']).status === 0,
-);
+const KUBECTL = findProgram('KUBECTL_BIN', ['kubectl']) ?? 'kubectl';
 
-describe.runIf(KUSTOMIZE !== undefined)('the manifests rendered by kustomize', () => {
-  const [program, command] = KUSTOMIZE ?? ['', ''];
+describe('the manifests rendered by kustomize', { tags: ['kubectl'] }, () => {
   const render = (name: string): Rendered[] => {
-    const text = execFileSync(program, [command, join(ROOT, 'deploy/kubernetes', name)], {
+    const text = execFileSync(KUBECTL, ['kustomize', join(ROOT, 'deploy/kubernetes', name)], {
       encoding: 'utf8',
       stdio: 'pipe',
     });
@@ -90,10 +87,6 @@ describe.runIf(KUSTOMIZE !== undefined)('the manifests rendered by kustomize', (
   });
 });
 
-test.runIf(KUSTOMIZE === undefined)('not run: kustomize and kubectl are not on the PATH', () => {
-  expect(KUSTOMIZE).toBeUndefined();
-});
-
 /**
  * Copies the unit and its drop-ins, points it at an existing node binary, and returns the copy's
  * path.
@@ -113,15 +106,11 @@ function unitWarnings(path: string): string[] {
   return `${stdout}${stderr}`.split('\n').filter(line => line.includes(UNIT));
 }
 
-/** Whether systemd-analyze is recent enough to analyze a unit that is not installed. */
-const hasAnalyze =
-  spawnSync('systemd-analyze', ['security', '--offline=true', unitPath()]).status === 0;
-
 function unitPath(): string {
   return join(ROOT, 'deploy/systemd', UNIT);
 }
 
-describe.runIf(hasAnalyze)('the unit under systemd-analyze', () => {
+describe('the unit under systemd-analyze', { tags: ['systemd-analyze'] }, () => {
   test('every setting is accepted, including those of the drop-ins', () => {
     expect(unitWarnings(unitCopy())).toEqual([]);
   });
@@ -140,8 +129,4 @@ describe.runIf(hasAnalyze)('the unit under systemd-analyze', () => {
     expect(stdout).toContain('Overall exposure level');
     expect(status).toBe(0);
   });
-});
-
-test.runIf(!hasAnalyze)('not run: systemd-analyze (250 or newer) is not on the PATH', () => {
-  expect(hasAnalyze).toBe(false);
 });

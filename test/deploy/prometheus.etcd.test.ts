@@ -1,4 +1,7 @@
-import { spawn, spawnSync } from 'node:child_process';
+// @module-tag nightly
+// @module-tag prometheus
+
+import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -6,15 +9,14 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { METRICS } from '../../src/base/metric-names.ts';
 import { availableReleases } from '../kit/binaries.ts';
+import { findProgram } from '../kit/find-program.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
-import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { until } from '../kit/until.ts';
 import { ALERTS, expandVariables, ROOT, readDashboard } from './files.ts';
 
-const PROMETHEUS = 'prometheus';
-const isInstalled = spawnSync(PROMETHEUS, ['--version']).status === 0;
+const PROMETHEUS = findProgram('PROMETHEUS_BIN', ['prometheus']) ?? 'prometheus';
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
 const programs = release;
@@ -86,44 +88,34 @@ class Prometheus implements AsyncDisposable {
   }
 }
 
-if (isInstalled) {
-  longTest(
-    'a real Prometheus returns data for every dashboard query and fires no alert',
-    async () => {
-      const syncerArgs = ['--check-interval=2s'];
-      await using pair = await Pair.start({ source: programs, destination: programs, syncerArgs });
-      const { source, syncer } = pair;
-      syncer.start();
-      await syncer.caughtUp();
-      await using prometheus = new Prometheus(syncer.httpAddress, await freePort());
-      await using load = new Load({
-        endpoints: source.endpoints,
-        seed: 1,
-        workers: 2,
-        pauseMs: PAUSE_MS,
-      });
-      try {
-        for (const { title, expr } of expressions) {
-          const usesUnexported = UNEXPORTED_METRICS.some(name => expr.includes(name));
-          if (EMPTY_PANELS.includes(title) || OUTAGE_QUERY.test(expr) || usesUnexported)
-            await prometheus.query(expr);
-          else await until(async () => (await prometheus.query(expr)) > 0, `${title}: ${expr}`);
-        }
-        await until(
-          async () => (await prometheus.rules()).every(({ health }) => health === 'ok'),
-          'every alert to be evaluated without an error',
-        );
-        const rules = await prometheus.rules();
-        expect(rules.length).toBeGreaterThan(20);
-        expect(rules.filter(({ state }) => state === 'firing')).toEqual([]);
-      } finally {
-        await load.stop();
-      }
-    },
-    180_000,
-  );
-} else {
-  test('not run: dashboard and alerts in a real Prometheus, which is not on the PATH', () => {
-    expect(isInstalled).toBe(false);
+test('a real Prometheus returns data for every dashboard query and fires no alert', async () => {
+  const syncerArgs = ['--check-interval=2s'];
+  await using pair = await Pair.start({ source: programs, destination: programs, syncerArgs });
+  const { source, syncer } = pair;
+  syncer.start();
+  await syncer.caughtUp();
+  await using prometheus = new Prometheus(syncer.httpAddress, await freePort());
+  await using load = new Load({
+    endpoints: source.endpoints,
+    seed: 1,
+    workers: 2,
+    pauseMs: PAUSE_MS,
   });
-}
+  try {
+    for (const { title, expr } of expressions) {
+      const usesUnexported = UNEXPORTED_METRICS.some(name => expr.includes(name));
+      if (EMPTY_PANELS.includes(title) || OUTAGE_QUERY.test(expr) || usesUnexported)
+        await prometheus.query(expr);
+      else await until(async () => (await prometheus.query(expr)) > 0, `${title}: ${expr}`);
+    }
+    await until(
+      async () => (await prometheus.rules()).every(({ health }) => health === 'ok'),
+      'every alert to be evaluated without an error',
+    );
+    const rules = await prometheus.rules();
+    expect(rules.length).toBeGreaterThan(20);
+    expect(rules.filter(({ state }) => state === 'firing')).toEqual([]);
+  } finally {
+    await load.stop();
+  }
+}, 180_000);

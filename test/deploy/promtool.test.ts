@@ -1,20 +1,22 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+// @module-tag ci
+// @module-tag promtool
+
+import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { ALERT_CASES, HEALTHY, QUIET, type Series, series } from './alert-cases.ts';
 import { ALERTS, expandVariables, ROOT, readDashboard, readYaml } from './files.ts';
+import { PROMTOOL } from './scrape-alerts.ts';
 
 const RULES = join(ROOT, ALERTS);
-const PROMTOOL = 'promtool';
 const HOURS = 2;
 
 const [file] = readYaml(ALERTS) as [
   { readonly groups: readonly { readonly rules: readonly { readonly alert: string }[] }[] },
 ];
 const alerts = file.groups.flatMap(group => group.rules.map(({ alert }) => alert));
-const isInstalled = spawnSync(PROMTOOL, ['--version']).status === 0;
 
 /** The result of a query. */
 type Samples = readonly { readonly labels: string; readonly value: number }[];
@@ -69,81 +71,75 @@ test('every alert has a case', () => {
   expect(ALERT_CASES.map(({ alert }) => alert).toSorted()).toEqual(alerts.toSorted());
 });
 
-if (isInstalled) {
-  test('promtool accepts the rules', () => {
-    execFileSync(PROMTOOL, ['check', 'rules', RULES], { stdio: 'pipe' });
-  });
+test('promtool accepts the rules', () => {
+  execFileSync(PROMTOOL, ['check', 'rules', RULES], { stdio: 'pipe' });
+});
 
-  test('each case fires only its own alert, and healthy cases fire none', () => {
-    const quiet = Object.entries(QUIET).map(([name, change]) => alertTest(name, change, []));
-    const cases = ALERT_CASES.map(({ alert, change, hours }) =>
-      alertTest(alert, change, [alert], hours),
+test('each case fires only its own alert, and healthy cases fire none', () => {
+  const quiet = Object.entries(QUIET).map(([name, change]) => alertTest(name, change, []));
+  const cases = ALERT_CASES.map(({ alert, change, hours }) =>
+    alertTest(alert, change, [alert], hours),
+  );
+  expect(runTests([...quiet, ...cases])).toContain('SUCCESS');
+}, 300_000);
+
+test("the dashboard's first panel shows the phase, a silent source or a process that is down", () => {
+  const [phase = '', silent = '', down = ''] = (readDashboard().panels[0]?.targets ?? []).map(
+    ({ expr }) => `count(${expandVariables(expr)}) or vector(0)`,
+  );
+  const shown = (...counts: readonly number[]): Readonly<Record<string, Samples>> =>
+    Object.fromEntries(
+      [phase, silent, down].map((query, i) => [query, [{ labels: '{}', value: counts[i] ?? 0 }]]),
     );
-    expect(runTests([...quiet, ...cases])).toContain('SUCCESS');
-  }, 300_000);
+  const change = (alert: string): Series =>
+    ALERT_CASES.find(each => each.alert === alert)?.change ?? {};
+  expect(
+    runTests([
+      unitTest('well', {}, shown(1, 0, 0)),
+      unitTest('dead source', change('EtcdSyncerSourceSilent'), shown(0, 1, 0)),
+      // After promotion, a silent source is expected.
+      unitTest('promoted', change('EtcdSyncerPromoted'), shown(1, 0, 0)),
+      unitTest('gone', change('EtcdSyncerDown'), shown(1, 0, 1)),
+    ]),
+  ).toContain('SUCCESS');
+});
 
-  test("the dashboard's first panel shows the phase, a silent source or a process that is down", () => {
-    const [phase = '', silent = '', down = ''] = (readDashboard().panels[0]?.targets ?? []).map(
-      ({ expr }) => `count(${expandVariables(expr)}) or vector(0)`,
-    );
-    const shown = (...counts: readonly number[]): Readonly<Record<string, Samples>> =>
-      Object.fromEntries(
-        [phase, silent, down].map((query, i) => [query, [{ labels: '{}', value: counts[i] ?? 0 }]]),
-      );
-    const change = (alert: string): Series =>
-      ALERT_CASES.find(each => each.alert === alert)?.change ?? {};
-    expect(
-      runTests([
-        unitTest('well', {}, shown(1, 0, 0)),
-        unitTest('dead source', change('EtcdSyncerSourceSilent'), shown(0, 1, 0)),
-        // After promotion, a silent source is expected.
-        unitTest('promoted', change('EtcdSyncerPromoted'), shown(1, 0, 0)),
-        unitTest('gone', change('EtcdSyncerDown'), shown(1, 0, 1)),
-      ]),
-    ).toContain('SUCCESS');
+test('a failback may seed for 30 minutes before it counts as stuck', () => {
+  const seedingFor = (seconds: number): Series => ({
+    [series('etcd_syncer_switchover_step', 'step="seeding"')]: '1x180',
+    [series('etcd_syncer_switchover_step_seconds')]: `${seconds}x180`,
   });
+  expect(
+    runTests([
+      alertTest('slow', seedingFor(1_700), []),
+      alertTest('stuck', seedingFor(1_900), ['EtcdSyncerSwitchoverStuck']),
+    ]),
+  ).toContain('SUCCESS');
+});
 
-  test('a failback may seed for 30 minutes before it counts as stuck', () => {
-    const seedingFor = (seconds: number): Series => ({
-      [series('etcd_syncer_switchover_step', 'step="seeding"')]: '1x180',
-      [series('etcd_syncer_switchover_step_seconds')]: `${seconds}x180`,
-    });
-    expect(
-      runTests([
-        alertTest('slow', seedingFor(1_700), []),
-        alertTest('stuck', seedingFor(1_900), ['EtcdSyncerSwitchoverStuck']),
-      ]),
-    ).toContain('SUCCESS');
-  });
+test('with two instances, a stuck switchover fires, and its panels show each value once', () => {
+  const ofOther = (metric: string): string => `${metric}{job="etcd-syncer",instance="b"}`;
+  const change: Series = {
+    [series('etcd_syncer_switchovers_total')]: '3x180',
+    [ofOther('etcd_syncer_switchovers_total')]: '3x180',
+    [series('etcd_syncer_switchover_reversed')]: '1x180',
+    [ofOther('etcd_syncer_switchover_reversed')]: '1x180',
+    [series('etcd_syncer_switchover_step', 'step="claiming"')]: '1x180',
+    [series('etcd_syncer_switchover_step_seconds')]: '40x180',
+    [ofOther('etcd_syncer_switchover_step_seconds')]: '0x180',
+  };
+  const queries = readDashboard()
+    .panels.flatMap(({ targets }) => targets.map(({ expr }) => expandVariables(expr)))
+    .filter(query => query.includes('etcd_syncer_switchover'));
+  const shown = [3, 1, 40].map((value, i) => [queries[i], [{ labels: '{}', value }]]);
+  expect(
+    runTests([
+      unitTest('panels', change, Object.fromEntries(shown)),
+      alertTest('stuck', change, ['EtcdSyncerSwitchoverStuck']),
+    ]),
+  ).toContain('SUCCESS');
+});
 
-  test('with two instances, a stuck switchover fires, and its panels show each value once', () => {
-    const ofOther = (metric: string): string => `${metric}{job="etcd-syncer",instance="b"}`;
-    const change: Series = {
-      [series('etcd_syncer_switchovers_total')]: '3x180',
-      [ofOther('etcd_syncer_switchovers_total')]: '3x180',
-      [series('etcd_syncer_switchover_reversed')]: '1x180',
-      [ofOther('etcd_syncer_switchover_reversed')]: '1x180',
-      [series('etcd_syncer_switchover_step', 'step="claiming"')]: '1x180',
-      [series('etcd_syncer_switchover_step_seconds')]: '40x180',
-      [ofOther('etcd_syncer_switchover_step_seconds')]: '0x180',
-    };
-    const queries = readDashboard()
-      .panels.flatMap(({ targets }) => targets.map(({ expr }) => expandVariables(expr)))
-      .filter(query => query.includes('etcd_syncer_switchover'));
-    const shown = [3, 1, 40].map((value, i) => [queries[i], [{ labels: '{}', value }]]);
-    expect(
-      runTests([
-        unitTest('panels', change, Object.fromEntries(shown)),
-        alertTest('stuck', change, ['EtcdSyncerSwitchoverStuck']),
-      ]),
-    ).toContain('SUCCESS');
-  });
-
-  test('a wrong expectation fails', () => {
-    expect(() => runTests([alertTest('wrong', {}, ['EtcdSyncerDown'])])).toThrow('FAILED');
-  });
-} else {
-  test('not run: alerts tested with promtool, which is not on the PATH (Debian: prometheus)', () => {
-    expect(isInstalled).toBe(false);
-  });
-}
+test('a wrong expectation fails', () => {
+  expect(() => runTests([alertTest('wrong', {}, ['EtcdSyncerDown'])])).toThrow('FAILED');
+});

@@ -1,3 +1,4 @@
+// @module-tag ci
 // The parts of a release. The `packages` drill tests the finished packages.
 import { once } from 'node:events';
 import {
@@ -53,35 +54,30 @@ describe('the version', () => {
   });
 });
 
-test.runIf(GIT !== undefined)(
-  "the commit is the checkout's own, unless BUILD_COMMIT is set",
-  async () => {
-    onTestFinished(() => void vi.unstubAllEnvs());
-    vi.stubEnv('BUILD_COMMIT', '');
-    vi.stubEnv('GIT_CONFIG_GLOBAL', '/dev/null');
-    const cwd = temporaryFolder();
-    const git = (...args: string[]): Promise<string> =>
-      runCommand(GIT!, ['-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args], {
-        cwd,
-      });
-    writeFileSync(join(cwd, 'file'), 'committed');
-    await git('init');
-    await git('add', 'file');
-    await git('commit', '--message=first');
-    await git('tag', '--message=release', 'v1.0.0');
-    const head = (await git('rev-parse', 'HEAD')).slice(0, 8);
-    expect(commitOf(cwd)).toBe(head);
-    writeFileSync(join(cwd, 'file'), 'edited');
-    expect(commitOf(cwd)).toBe(`${head}-dirty`);
-    mkdirSync(join(cwd, 'vendored'));
-    expect(commitOf(join(cwd, 'vendored'))).toBe('unknown');
-    vi.stubEnv('BUILD_COMMIT', '0123abcd');
-    expect(commitOf(cwd)).toBe('0123abcd');
-  },
-);
-
-test.runIf(GIT === undefined)('not run: git is not on the PATH', () => {
-  expect(GIT).toBeUndefined();
+test("the commit is the checkout's own, unless BUILD_COMMIT is set", {
+  tags: ['git'],
+}, async () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('BUILD_COMMIT', '');
+  vi.stubEnv('GIT_CONFIG_GLOBAL', '/dev/null');
+  const cwd = temporaryFolder();
+  const git = (...args: string[]): Promise<string> =>
+    runCommand(GIT!, ['-c', 'user.name=test', '-c', 'user.email=test@example.com', ...args], {
+      cwd,
+    });
+  writeFileSync(join(cwd, 'file'), 'committed');
+  await git('init');
+  await git('add', 'file');
+  await git('commit', '--message=first');
+  await git('tag', '--message=release', 'v1.0.0');
+  const head = (await git('rev-parse', 'HEAD')).slice(0, 8);
+  expect(commitOf(cwd)).toBe(head);
+  writeFileSync(join(cwd, 'file'), 'edited');
+  expect(commitOf(cwd)).toBe(`${head}-dirty`);
+  mkdirSync(join(cwd, 'vendored'));
+  expect(commitOf(join(cwd, 'vendored'))).toBe('unknown');
+  vi.stubEnv('BUILD_COMMIT', '0123abcd');
+  expect(commitOf(cwd)).toBe('0123abcd');
 });
 
 describe('fetching', () => {

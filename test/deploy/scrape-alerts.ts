@@ -1,12 +1,12 @@
-import { spawnSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { findProgram } from '../kit/find-program.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { series } from './alert-cases.ts';
 import { ALERTS, readYaml } from './files.ts';
 
-export const HAS_PROMTOOL = spawnSync('promtool', ['--version']).status === 0;
+export const PROMTOOL = findProgram('PROMTOOL_BIN', ['promtool']) ?? 'promtool';
 
 const [file] = readYaml(ALERTS) as [
   { readonly groups: readonly { readonly rules: readonly { alert: string; expr: string }[] }[] },
@@ -40,7 +40,7 @@ export async function expectAlerts(
   try {
     // JSON is YAML.
     writeFileSync(join(dir, 'tests.yaml'), JSON.stringify({ tests }));
-    await runCommand('promtool', ['test', 'rules', join(dir, 'tests.yaml')]);
+    await runCommand(PROMTOOL, ['test', 'rules', join(dir, 'tests.yaml')]);
   } finally {
     rmSync(dir, { recursive: true });
   }

@@ -125,7 +125,7 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --json <file>          also write the results as JSON
 
 Set TEST_PROGRAM to the dist/cli/main.js of another build to test that one.
-Exits with 0 if every check passes, and 1 if a check fails or a drill could not run.`;
+Exits with 0 if every check passes, 1 if one fails, and otherwise 2 if a drill lacks a tool.`;
 
 interface Result {
   readonly drill: string;
@@ -186,8 +186,10 @@ async function main(): Promise<number> {
   const notRun = results.filter(({ lacking }) => lacking.length > 0);
   const names = (of: readonly Result[]): string => of.map(({ drill }) => drill).join(', ');
   if (failed.length > 0) console.log(`\nFAILED: ${names(failed)}`);
-  if (notRun.length > 0) console.log(`\nNOT RUN: ${names(notRun)}`);
-  if (failed.length + notRun.length > 0) return 1;
+  for (const { drill, lacking } of notRun)
+    console.log(`not run: the drill ${drill}, which needs ${lacking.join(', ')}`);
+  if (failed.length > 0) return 1;
+  if (notRun.length > 0) return 2;
   console.log('\neverything holds');
   return 0;
 }
@@ -210,7 +212,7 @@ async function runDrill(drill: Drill, options: DrillOptions): Promise<Result> {
 function table(results: readonly Result[]): string {
   const rows = results.flatMap(({ drill, seconds, findings, lacking }) =>
     lacking.length > 0
-      ? [[drill, `not run: needs ${lacking.join(', ')}`]]
+      ? []
       : [
           ...findings.rows.map(({ what, value, holds }) => [drill, what, verdict(holds), value]),
           [drill, 'total seconds', '', seconds.toFixed(0)],

@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { fill } from '../kit/bulk.ts';
@@ -8,11 +9,9 @@ import { listed, untilRecorded, write } from './commands.ts';
 
 const programs = await binariesFor('3.6');
 
-test('the history gives way to its limit and to a full disk, says so, and comes back', async ({
-  skip,
-}) => {
-  const reason = SmallDisk.unavailableReason();
-  skip(reason !== undefined, reason);
+test('the history gives way to its limit and to a full disk, says so, and comes back', {
+  tags: ['tmpfs'],
+}, async () => {
   using disk = SmallDisk.mount(1_500);
   await using pair = await Pair.start({
     source: programs,

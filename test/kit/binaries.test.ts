@@ -204,7 +204,7 @@ describe('an official release', () => {
     for (const login of ['ci:secret', mirror.url.host]) {
       vi.stubEnv('ETCD_DOWNLOAD_URL', `http://${login}${character}secret@${mirror.url.host}`);
       await reloadKit();
-      const message = await kit.anyBinaries('3.4', '3.5.30').catch(String);
+      const message = await kit.anyBinaries('3.4').catch(String);
       expect(message).toContain('percent-encode');
       expect(message).not.toContain('secret');
     }
@@ -267,18 +267,18 @@ describe('the release for the demo', () => {
     install(installed, dir);
     await publish('3.5.30');
     await publish('3.7.1');
-    expect(await kit.anyBinaries(oldest, '3.5.30')).toMatchObject({ version });
+    expect(await kit.anyBinaries(oldest)).toMatchObject({ version });
   });
 
   test('is taken from the cache before any download', async () => {
     install('3.6.14', join(kit.cacheFolder(), '3.6.14'));
-    expect(await kit.anyBinaries('3.4', '3.5.30')).toMatchObject({ version: '3.6.14' });
+    expect(await kit.anyBinaries('3.4')).toMatchObject({ version: '3.6.14' });
     expect(requested).toEqual([]);
   });
 
   test('is another one if the preferred one is unavailable', async () => {
     await publish('3.4.23');
-    expect(await kit.anyBinaries('3.4', '3.5.30')).toMatchObject({ version: '3.4.23' });
-    await expect(kit.anyBinaries('3.5', '3.5.30')).rejects.toThrow(`${SUMS}: HTTP status 404`);
+    expect(await kit.anyBinaries('3.4')).toMatchObject({ version: '3.4.23' });
+    await expect(kit.anyBinaries('3.5')).rejects.toThrow(`${SUMS}: HTTP status 404`);
   });
 });

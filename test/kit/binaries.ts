@@ -18,6 +18,10 @@ import {
 } from './binaries-types.ts';
 import { withBuildLock } from './build-lock.ts';
 import { runCommand } from './run-command.ts';
+import { TIER } from './tiers.ts';
+
+/** Debian packages this release, so it needs no compiler even if GitHub is unreachable. */
+const PREFERRED_VERSION = '3.5.30';
 
 /** The binaries of a wanted release, or the reason why they are unavailable. */
 export type ReleaseResult =
@@ -66,13 +70,13 @@ export async function binariesFor(versionOrMinor: string): Promise<EtcdBinaries>
 
 /**
  * Returns any supported release from the minor version `oldest` on. Fetches one only if none is
- * installed or cached, and tries the version `preferred` first. Throws with the reasons on failure.
+ * installed or cached, and tries PREFERRED_VERSION first. Throws with the reasons on failure.
  */
-export async function anyBinaries(oldest: string, preferred: string): Promise<EtcdBinaries> {
+export async function anyBinaries(oldest: string): Promise<EtcdBinaries> {
   const isRecent = ({ line }: { line: string }): boolean => compareVersions(line, oldest) >= 0;
   const local = (await findLocalBinaries()).find(isRecent);
   if (local !== undefined) return local;
-  const rank = ({ version }: WantedRelease): number => (version === preferred ? 0 : 1);
+  const rank = ({ version }: WantedRelease): number => (version === PREFERRED_VERSION ? 0 : 1);
   const candidates = WANTED_RELEASES.filter(isRecent).sort(
     (a, b) => rank(a) - rank(b) || compareVersions(b.version, a.version),
   );
@@ -90,10 +94,11 @@ export async function anyBinaries(oldest: string, preferred: string): Promise<Et
 }
 
 /**
- * The available releases, for a suite's table of versions. Fetches nothing once {@link
- * ensureAllBinaries} has run in this or another process.
+ * The available releases, for a suite's table of versions. The quick tier has only one, which it
+ * shares with the demo. Fetches nothing once servers.setup.ts has run.
  */
 export async function availableReleases(): Promise<readonly EtcdBinaries[]> {
+  if (TIER === 'quick') return [await anyBinaries('3.5')];
   const results = await ensureAllBinaries();
   return results.flatMap(result => ('binaries' in result ? [result.binaries] : []));
 }

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { availableReleases } from './binaries.ts';
 import { EtcdCluster } from './cluster.ts';

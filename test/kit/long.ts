@@ -1,8 +1,5 @@
 import { test } from 'vitest';
-import { RUNS_ALL_VERSIONS } from './releases.ts';
+import { IS_NIGHTLY } from './tiers.ts';
 
-/**
- * A test that is slow or overlaps with another. Runs under `npm run test:all` and is skipped
- * otherwise.
- */
-export const longTest = test.runIf(RUNS_ALL_VERSIONS);
+/** A test that is slow or overlaps with another. Only the nightly run includes it. */
+export const longTest = test.runIf(IS_NIGHTLY);

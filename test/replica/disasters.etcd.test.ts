@@ -1,3 +1,4 @@
+// @module-tag ci
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -168,35 +169,32 @@ test('a hung member blocks neither the other members nor a promotion', async () 
   );
 });
 
-const noDisk = SmallDisk.unavailableReason();
-
-test.skipIf(noDisk !== undefined)(
-  'recovers from a full disk, at start-up and during replication',
-  async () => {
-    using disk = SmallDisk.mount(100);
-    const syncerOptions = { dataDir: disk.dataDir };
-    await using pair = await ReplicaPair.start({ programs, syncerOptions });
-    const { syncer, source } = pair;
-    syncer.start();
-    await syncer.until(({ last_errors }) =>
-      last_errors.some(({ code }) => code === 'SNAPSHOT_WRITE'),
-    );
-    disk.resize(400);
-    await syncer.caughtUp();
-    await pair.untilEqual();
-    // Another process fills the disk.
-    const filler = `${disk.dataDir}.others`;
-    disk.resize(100);
-    expect(() => writeFileSync(filler, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
-    // It pauses if it notices in time, and otherwise exits.
-    while (!/nearly full|LOG_WRITE/.test(syncer.output))
-      await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
-    if (syncer.output.includes('LOG_WRITE')) expect(await syncer.exited()).toBe(3);
-    else await syncer.kill();
-    rmSync(filler);
-    syncer.start();
-    await syncer.caughtUp();
-    await pair.untilEqual();
-    expect(syncer.output.split('seeding the standby from a snapshot')).toHaveLength(2);
-  },
-);
+test('recovers from a full disk, at start-up and during replication', {
+  tags: ['tmpfs'],
+}, async () => {
+  using disk = SmallDisk.mount(100);
+  const syncerOptions = { dataDir: disk.dataDir };
+  await using pair = await ReplicaPair.start({ programs, syncerOptions });
+  const { syncer, source } = pair;
+  syncer.start();
+  await syncer.until(({ last_errors }) =>
+    last_errors.some(({ code }) => code === 'SNAPSHOT_WRITE'),
+  );
+  disk.resize(400);
+  await syncer.caughtUp();
+  await pair.untilEqual();
+  // Another process fills the disk.
+  const filler = `${disk.dataDir}.others`;
+  disk.resize(100);
+  expect(() => writeFileSync(filler, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
+  // It pauses if it notices in time, and otherwise exits.
+  while (!/nearly full|LOG_WRITE/.test(syncer.output))
+    await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
+  if (syncer.output.includes('LOG_WRITE')) expect(await syncer.exited()).toBe(3);
+  else await syncer.kill();
+  rmSync(filler);
+  syncer.start();
+  await syncer.caughtUp();
+  await pair.untilEqual();
+  expect(syncer.output.split('seeding the standby from a snapshot')).toHaveLength(2);
+});

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { expect, test } from 'vitest';
 import type { Finding } from '../../src/base/errors/finding.ts';
 import { binariesFor } from '../kit/binaries.ts';

@@ -2,7 +2,7 @@ import { Etcd3 } from 'etcd3';
 import { availableReleases } from '../kit/binaries.ts';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import { Pair } from '../kit/pair.ts';
-import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 
 /** These strings occur nowhere else, so a search for them finds only leaks. */
 export const ROOT_PASSWORD = 'pw-of-the-source-root-7d1f';
@@ -17,7 +17,7 @@ export async function releasePairs(
 ): Promise<(readonly [string, EtcdBinaries, EtcdBinaries])[]> {
   const releases = await availableReleases();
   const find = (version: string) => releases.find(release => release.version === version);
-  return [...names, ...(RUNS_ALL_VERSIONS ? more : [])].flatMap(([from, to]) => {
+  return [...names, ...(IS_NIGHTLY ? more : [])].flatMap(([from, to]) => {
     const [source, destination] = [find(from), find(to)];
     return source === undefined || destination === undefined
       ? []

@@ -1,8 +1,9 @@
+// @module-tag ci
 import type { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { seededRandom } from '../kit/load.ts';
-import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import {
   canLogIn,
@@ -32,7 +33,7 @@ const pairs = await releasePairs(
   ],
 );
 /** How often etcd-syncer is killed while roles change. */
-const KILLS = RUNS_ALL_VERSIONS ? 8 : 4;
+const KILLS = IS_NIGHTLY ? 8 : 4;
 const same = await releasePairs([['3.5.30', '3.5.30']]);
 
 const pick = <T>(random: () => number, from: readonly T[]): T =>

@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { execFileSync } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
@@ -205,55 +206,50 @@ describe('damage', () => {
 });
 
 describe('running out of space', () => {
-  const mountFault = SmallDisk.unavailableReason();
-  if (mountFault !== undefined) {
-    test(`not run: a full disk (${mountFault})`, () =>
-      expect(SmallDisk.unavailableReason()).toBe(mountFault));
-  } else {
-    test('a full disk stops with LOG_WRITE, and replication resumes without loss once there is space', async () => {
-      using disk = SmallDisk.mount(8);
-      await using pair = await Pair.start({ ...both, syncerOptions: { dataDir: disk.dataDir } });
-      pair.syncer.start();
-      await pair.syncer.caughtUp();
-      // With the destination down, all entries accumulate in the log.
-      await pair.destination.members[0]?.stop();
-      await putLarge(pair, 12);
-      expect(await pair.syncer.exited(), pair.syncer.output.slice(-2_000)).toBe(3);
-      expect(pair.syncer.output).toMatch(/\n(LOG_WRITE|STATE_WRITE): /);
-      expect(pair.syncer.output).toContain('ENOSPC');
-      // No entry may have been acknowledged to the leader unless it is on disk.
-      pair.destination.members[0]?.start();
-      await pair.destination.ready();
-      disk.resize(128);
-      pair.syncer.start();
-      await pair.syncer.caughtUp();
-      expect(pair.syncer.output).not.toContain('LOG_LOST');
-      expect(await pair.settledDifferences()).toEqual([]);
-    });
+  test('a full disk stops with LOG_WRITE, and replication resumes without loss once there is space', {
+    tags: ['tmpfs'],
+  }, async () => {
+    using disk = SmallDisk.mount(8);
+    await using pair = await Pair.start({ ...both, syncerOptions: { dataDir: disk.dataDir } });
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    // With the destination down, all entries accumulate in the log.
+    await pair.destination.members[0]?.stop();
+    await putLarge(pair, 12);
+    expect(await pair.syncer.exited(), pair.syncer.output.slice(-2_000)).toBe(3);
+    expect(pair.syncer.output).toMatch(/\n(LOG_WRITE|STATE_WRITE): /);
+    expect(pair.syncer.output).toContain('ENOSPC');
+    // No entry may have been acknowledged to the leader unless it is on disk.
+    pair.destination.members[0]?.start();
+    await pair.destination.ready();
+    disk.resize(128);
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    expect(pair.syncer.output).not.toContain('LOG_LOST');
+    expect(await pair.settledDifferences()).toEqual([]);
+  });
 
-    test('a learner that was promoted to voter removes itself even when the disk is full', async () => {
-      using disk = SmallDisk.mount(8);
-      const syncerOptions = { dataDir: disk.dataDir };
-      await using pair = await Pair.start({ ...both, sourceSize: 3, syncerOptions });
-      const { source, syncer } = pair;
-      syncer.start();
-      await syncer.caughtUp();
-      await syncer.kill('SIGKILL');
-      await source.etcdctl(['member', 'promote', await memberId(pair)]);
-      await pair.destination.members[0]?.stop();
-      await putLarge(pair, 12);
-      // So small that the first append fills it, since the source may remove the member soon
-      // afterwards.
-      disk.resize(1);
-      syncer.start();
-      expect(await syncer.exited(), syncer.output.slice(-2_000)).toBe(3);
-      // On a busy machine the removal may come even before that append.
-      expect(syncer.output).toMatch(/ENOSPC|has removed itself/);
-      const isGone = async () =>
-        !(await source.etcdctl(['member', 'list'])).includes(syncer.peerUrl);
-      await until(isGone, 'the queried member to apply the removal');
-    });
-  }
+  test('a learner that was promoted to voter removes itself even when the disk is full', async () => {
+    using disk = SmallDisk.mount(8);
+    const syncerOptions = { dataDir: disk.dataDir };
+    await using pair = await Pair.start({ ...both, sourceSize: 3, syncerOptions });
+    const { source, syncer } = pair;
+    syncer.start();
+    await syncer.caughtUp();
+    await syncer.kill('SIGKILL');
+    await source.etcdctl(['member', 'promote', await memberId(pair)]);
+    await pair.destination.members[0]?.stop();
+    await putLarge(pair, 12);
+    // So small that the first append fills it, since the source may remove the member soon
+    // afterwards.
+    disk.resize(1);
+    syncer.start();
+    expect(await syncer.exited(), syncer.output.slice(-2_000)).toBe(3);
+    // On a busy machine the removal may come even before that append.
+    expect(syncer.output).toMatch(/ENOSPC|has removed itself/);
+    const isGone = async () => !(await source.etcdctl(['member', 'list'])).includes(syncer.peerUrl);
+    await until(isGone, 'the queried member to apply the removal');
+  });
 
   test('reaching --log-max-size reports LOG_FULL, does not slow the source, and clears when the destination is back', async () => {
     await using pair = await Pair.start({ ...both, syncerArgs: ['--log-max-size=2MiB'] });

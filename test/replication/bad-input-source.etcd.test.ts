@@ -1,7 +1,7 @@
+// @module-tag nightly
 import { describe, expect, test } from 'vitest';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';
-import { ensureAllBinaries } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
@@ -20,20 +20,8 @@ import {
   waitForValue,
 } from './bad-input-helpers.ts';
 
-const results = await ensureAllBinaries();
-
 const PASSWORD = 'a-password-of-root';
 const WRONG = 'another-password';
-
-describe("etcd's minor versions", () => {
-  test.each(
-    results.map(result => {
-      const { line, version } = result.wanted;
-      if ('binaries' in result) return `${line} is run with ${result.binaries.version}`;
-      return `not run: ${line}, wanted ${version} (${result.reason.split('\n')[0]})`;
-    }),
-  )('%s', title => expect(title).toMatch(/^(not run: )?\d+\.\d+/));
-});
 
 describe('an unreachable source', () => {
   test('at start-up is reported as SOURCE_UNREACHABLE and not ready, until it is back', async () => {

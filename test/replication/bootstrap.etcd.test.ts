@@ -1,3 +1,4 @@
+// @module-tag ci
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -9,7 +10,8 @@ import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
-import { RUNS_ALL_VERSIONS, releasesForLongSuites } from '../kit/releases.ts';
+import { releasesForLongSuites } from '../kit/releases.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { RestoredMember } from '../storage/snapshot/restored.ts';
 import { both, release } from './bad-input-helpers.ts';
@@ -24,7 +26,7 @@ import {
 
 const releases = (await releasesForLongSuites(1)).filter(({ version }) => version !== '3.5.16');
 /** Enough keys for a test to intervene while they are loaded and written. */
-const MANY_KEYS = RUNS_ALL_VERSIONS ? 200_000 : 100_000;
+const MANY_KEYS = IS_NIGHTLY ? 200_000 : 100_000;
 const PENDING = 'received a snapshot from the leader';
 
 class Folder {

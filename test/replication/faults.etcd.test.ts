@@ -1,3 +1,4 @@
+// @module-tag ci
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
@@ -6,7 +7,7 @@ import { readVersions } from '../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
 import { memberId, promoteLearnerAndKill } from '../kit/promoted-learner.ts';
-import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { expectReported, expectStop } from './bad-input-helpers.ts';
 
@@ -14,8 +15,8 @@ const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 /** `npm run drills` does fifty kills. */
-const KILLS = RUNS_ALL_VERSIONS ? 10 : 5;
-const LEADER_KILLS = RUNS_ALL_VERSIONS ? 3 : 2;
+const KILLS = IS_NIGHTLY ? 10 : 5;
+const LEADER_KILLS = IS_NIGHTLY ? 3 : 2;
 const both = { source: release, destination: release };
 
 describe('faults under load', () => {

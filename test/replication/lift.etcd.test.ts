@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { describe, expect, test, vi } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';

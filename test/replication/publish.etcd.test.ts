@@ -1,3 +1,4 @@
+// @module-tag ci
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test, vi } from 'vitest';
 import { encodeConfChange } from '../../src/etcd/wire/conf-change.ts';
@@ -10,7 +11,8 @@ import type { EtcdCluster, EtcdMember } from '../kit/cluster.ts';
 import { EtcdCluster as Cluster } from '../kit/cluster.ts';
 import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
-import { RUNS_ALL_VERSIONS, releasesForLongSuites } from '../kit/releases.ts';
+import { releasesForLongSuites } from '../kit/releases.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { joinAsLearner } from '../transport/follower.ts';
 
@@ -70,7 +72,7 @@ async function waitUntilHealthy(cluster: EtcdCluster, member: EtcdMember): Promi
 // These tests run concurrently because they mostly wait, for polls that are seconds apart and for
 // members to restart.
 describe.concurrent.each(few)('--publish-name (etcd $version)', source => {
-  test.each(RUNS_ALL_VERSIONS ? [1, 3] : [3])(
+  test.each(IS_NIGHTLY ? [1, 3] : [3])(
     'publishes the name once in a source of %i',
     async sourceSize => {
       await using pair = await Pair.start({

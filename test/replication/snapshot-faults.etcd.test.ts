@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Range } from 'etcd3';
@@ -11,8 +12,8 @@ import { seededRandom } from '../kit/load.ts';
 import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
-import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
 import { SmallDisk } from '../kit/small-disk.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { Folder } from '../storage/snapshot/file.ts';
 import { both, expectReported, expectStop, learnerIdAt, release } from './bad-input-helpers.ts';
@@ -29,7 +30,7 @@ import {
 
 const sourceFlags = shortLog(release);
 const options = { ...both, sourceFlags };
-const KILLS = RUNS_ALL_VERSIONS ? 10 : 5;
+const KILLS = IS_NIGHTLY ? 10 : 5;
 const PENDING = 'received a snapshot from the leader';
 /** A disk size that fits a small snapshot and the required free space. */
 const ROOMY_MIB = 600;
@@ -188,65 +189,62 @@ describe('faults during a snapshot', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  const fault = SmallDisk.unavailableReason();
-  test.runIf(fault === undefined && RUNS_ALL_VERSIONS)(
-    'a snapshot is rejected while the disk is full, and accepted once there is space',
-    async () => {
-      using disk = SmallDisk.mount(4);
-      const syncerOptions = { dataDir: disk.dataDir };
-      await using pair = await Pair.start({ ...options, syncerOptions });
-      // About 10 MB.
-      const { endpoints } = pair.source;
-      await fill({ endpoints, from: 0, to: 2_000 }, number => `${number} `.padEnd(4_000, 'x'));
-      await outgrowLog(pair.source, release);
-      pair.syncer.start();
-      await expectReported(pair.syncer, 'SNAPSHOT_REFUSED');
-      expect(pair.syncer.output).toContain('not enough disk space for the snapshot');
-      // A source that receives writes still compacts its log, so its memory stays bounded. From 3.6
-      // on it tries every 100 entries, and does not log that.
-      if (['3.4', '3.5'].includes(release.line)) {
-        const compactions = (): number =>
-          (pair.source.members[0]?.log() ?? '').split(/compacted raft log/i).length;
-        const before = compactions();
-        // The leader may have sent a second snapshot at once, and does not compact for the few
-        // seconds until that is rejected.
-        await until(async () => {
-          await outgrowLog(pair.source, release);
-          return compactions() > before;
-        }, 'the source to compact its log');
-      }
-      expect(pair.syncer.isRunning).toBe(true);
-      disk.resize(ROOMY_MIB);
-      await pair.syncer.caughtUp(60_000);
-      expect(await pair.settledDifferences()).toEqual([]);
-    },
-  );
+  test('a snapshot is rejected while the disk is full, and accepted once there is space', {
+    tags: ['tmpfs'],
+  }, async () => {
+    using disk = SmallDisk.mount(4);
+    const syncerOptions = { dataDir: disk.dataDir };
+    await using pair = await Pair.start({ ...options, syncerOptions });
+    // About 10 MB.
+    const { endpoints } = pair.source;
+    await fill({ endpoints, from: 0, to: 2_000 }, number => `${number} `.padEnd(4_000, 'x'));
+    await outgrowLog(pair.source, release);
+    pair.syncer.start();
+    await expectReported(pair.syncer, 'SNAPSHOT_REFUSED');
+    expect(pair.syncer.output).toContain('not enough disk space for the snapshot');
+    // A source that receives writes still compacts its log, so its memory stays bounded. From 3.6
+    // on it tries every 100 entries, and does not log that.
+    if (['3.4', '3.5'].includes(release.line)) {
+      const compactions = (): number =>
+        (pair.source.members[0]?.log() ?? '').split(/compacted raft log/i).length;
+      const before = compactions();
+      // The leader may have sent a second snapshot at once, and does not compact for the few
+      // seconds until that is rejected.
+      await until(async () => {
+        await outgrowLog(pair.source, release);
+        return compactions() > before;
+      }, 'the source to compact its log');
+    }
+    expect(pair.syncer.isRunning).toBe(true);
+    disk.resize(ROOMY_MIB);
+    await pair.syncer.caughtUp(60_000);
+    expect(await pair.settledDifferences()).toEqual([]);
+  });
 
-  test.runIf(fault === undefined)(
-    'a full disk during loading stops with STATE_WRITE, and a later start resumes',
-    async () => {
-      using disk = SmallDisk.mount(ROOMY_MIB);
-      const syncerOptions = { dataDir: disk.dataDir };
-      await using pair = await Pair.start({ ...options, syncerOptions });
-      await fillAndOutgrowLog(pair, release, 20_000);
-      pair.destination.members[0]?.signal('SIGSTOP');
-      pair.syncer.start();
-      await until(
-        async () => Promise.resolve(pair.syncer.output.includes(PENDING)),
-        'the snapshot to be received',
-      );
-      // Simulate another process filling the disk.
-      disk.resize(2);
-      pair.destination.members[0]?.signal('SIGCONT');
-      await expectStop(pair.syncer, 'STATE_WRITE');
-      expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
-      disk.resize(ROOMY_MIB);
-      pair.syncer.start();
-      await pair.syncer.caughtUp();
-      expect(countInLastRun(pair.syncer.output, 'received a snapshot')).toBe(0);
-      expect(await pair.settledDifferences()).toEqual([]);
-    },
-  );
+  test('a full disk during loading stops with STATE_WRITE, and a later start resumes', {
+    tags: ['tmpfs'],
+  }, async () => {
+    using disk = SmallDisk.mount(ROOMY_MIB);
+    const syncerOptions = { dataDir: disk.dataDir };
+    await using pair = await Pair.start({ ...options, syncerOptions });
+    await fillAndOutgrowLog(pair, release, 20_000);
+    pair.destination.members[0]?.signal('SIGSTOP');
+    pair.syncer.start();
+    await until(
+      async () => Promise.resolve(pair.syncer.output.includes(PENDING)),
+      'the snapshot to be received',
+    );
+    // Simulate another process filling the disk.
+    disk.resize(2);
+    pair.destination.members[0]?.signal('SIGCONT');
+    await expectStop(pair.syncer, 'STATE_WRITE');
+    expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
+    disk.resize(ROOMY_MIB);
+    pair.syncer.start();
+    await pair.syncer.caughtUp();
+    expect(countInLastRun(pair.syncer.output, 'received a snapshot')).toBe(0);
+    expect(await pair.settledDifferences()).toEqual([]);
+  });
 });
 
 describe('a first start from a snapshot, with a non-empty destination', () => {
@@ -308,7 +306,7 @@ describe('a first start from a snapshot, with a non-empty destination', () => {
     ['a snapshot', 5_000, sourceFlags],
     ['the log from its first entry', 500, []],
   ];
-  test.each(RUNS_ALL_VERSIONS ? ways : ways.slice(0, 1))(
+  test.each(IS_NIGHTLY ? ways : ways.slice(0, 1))(
     'prune from %s deletes no key that the source has',
     async (way, keys, flags) => {
       await using pair = await Pair.start({ ...both, sourceFlags: flags });

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { fill } from '../kit/bulk.ts';
 import { EtcdCluster } from '../kit/cluster.ts';

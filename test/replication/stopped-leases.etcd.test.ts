@@ -1,3 +1,4 @@
+// @module-tag ci
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';

@@ -1,8 +1,9 @@
+// @module-tag ci
 import { request } from 'node:https';
 import { describe, expect, test } from 'vitest';
 import { Authority, CertificateFolder, type CertificatePaths } from '../kit/certs.ts';
 import { Pair } from '../kit/pair.ts';
-import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { both, expectNoSecrets, expectReported, waitForValue } from './bad-input-helpers.ts';
 
@@ -205,7 +206,7 @@ describe('TLS failures', () => {
   });
 
   const addresses = ['--source-peers', '--source-endpoints', '--dest-endpoints'];
-  test.each(RUNS_ALL_VERSIONS ? addresses : addresses.slice(0, 1))(
+  test.each(IS_NIGHTLY ? addresses : addresses.slice(0, 1))(
     'an http URL in %s for a TLS port is reported as TLS_MISMATCH',
     async flag => {
       using certs = new CertificateFolder();

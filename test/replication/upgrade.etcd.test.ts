@@ -1,3 +1,4 @@
+// @module-tag ci
 import { describe, expect, test, vi } from 'vitest';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { availableReleases } from '../kit/binaries.ts';
@@ -6,7 +7,7 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
-import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 
 vi.setConfig({ testTimeout: 300_000 });
@@ -46,7 +47,7 @@ async function upgrade(cluster: EtcdCluster, { etcd, line }: EtcdBinaries): Prom
   }, 'the upgrade to finish');
 }
 
-describe.each(RUNS_ALL_VERSIONS ? steps : few)('from $from to $to', ({ older, newer }) => {
+describe.each(IS_NIGHTLY ? steps : few)('from $from to $to', ({ older, newer }) => {
   test('replication survives a rolling upgrade under load, of the destination and then the source', async () => {
     await using pair = await Pair.start({ source: older, destination: older, sourceSize: 3 });
     const { source, destination, syncer } = pair;
@@ -111,11 +112,5 @@ if (old !== undefined && middle !== undefined && last !== undefined) {
     await destination.ready();
     expect(await setup.promote(['--accept-loss'])).toMatchObject({ code: 0 });
     expect(await destination.etcdctl(['get', 'last', '--print-value-only'])).toBe('3.7\n');
-  });
-}
-
-if (few.length === 0) {
-  test('not run: upgrades from 3.5 to 3.6, because one of the binaries is not available', () => {
-    expect(few).toEqual([]);
   });
 }

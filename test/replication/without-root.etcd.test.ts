@@ -1,13 +1,14 @@
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
-import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { waitForValue } from './bad-input-helpers.ts';
 
 const all = await availableReleases();
 /** The default release requires the root role for both compaction and Status. */
-const releases = all.filter(({ version }) => RUNS_ALL_VERSIONS || version === '3.5.30');
+const releases = all.filter(({ version }) => IS_NIGHTLY || version === '3.5.30');
 const COMPACTION_NEEDS_ROOT = /^3\.(5\.30|6\.14|7\.)/;
 
 test.each(releases)(

@@ -1,11 +1,11 @@
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { METRICS } from '../../src/base/metric-names.ts';
 import { CONFIGURATIONS, type Configuration } from '../../src/base/model/configuration.ts';
 import type { Figure, Status } from '../../src/server/status/status.ts';
 import { formatStatus } from '../../src/server/status/status-text.ts';
-import { expectAlerts, HAS_PROMTOOL, parseScrape, type Scrape } from '../deploy/scrape-alerts.ts';
+import { expectAlerts, parseScrape, type Scrape } from '../deploy/scrape-alerts.ts';
 import { until } from '../kit/until.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
 import { type MonitoredPair, startPair } from './monitored-pairs.ts';
 
 /** What each monitoring output reports in one state of one configuration. */
@@ -225,31 +225,41 @@ async function expectOutputs(
   return scrape;
 }
 
-for (const configuration of CONFIGURATIONS) {
-  const isMissing = configuration === 'zookeeper' && whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined;
-  test.skipIf(isMissing).concurrent(`monitoring reports each state: ${configuration}`, async () => {
-    await using pair = await startPair(configuration);
-    let before: Scrape | undefined;
-    for (const state of STATES) {
-      const expected = state.expected(configuration);
-      if (expected === undefined) continue;
-      await state.enter(pair);
-      let scrape: Scrape = new Map();
-      await until(async () => {
-        scrape = await expectOutputs(pair, configuration, expected);
-        return true;
-      }, `the monitoring outputs to report "${state.name}"`);
-      if (HAS_PROMTOOL) {
-        const optionalAlerts = [...MACHINE_LOAD_ALERTS, ...(expected.laterAlerts ?? [])];
-        await expectAlerts([before ?? scrape, scrape], expected.alerts, optionalAlerts);
-      }
-      before = scrape;
-    }
-  });
+/** Takes a pair through every state that applies to it, and returns each state's scrape. */
+async function visitStates(configuration: Configuration) {
+  await using pair = await startPair(configuration);
+  const visited = [];
+  for (const state of STATES) {
+    const expected = state.expected(configuration);
+    if (expected === undefined) continue;
+    await state.enter(pair);
+    let scrape: Scrape = new Map();
+    await until(async () => {
+      scrape = await expectOutputs(pair, configuration, expected);
+      return true;
+    }, `the monitoring outputs to report "${state.name}"`);
+    visited.push({ expected, scrape });
+  }
+  return visited;
 }
 
-if (!HAS_PROMTOOL) {
-  test('not run: the alerts of each state, because promtool is not on the PATH', () => {
-    expect(HAS_PROMTOOL).toBe(false);
+for (const configuration of CONFIGURATIONS) {
+  const tags = configuration === 'zookeeper' ? ['zookeeper'] : [];
+  let visit: ReturnType<typeof visitStates> | undefined;
+  const visitOnce = () => (visit ??= visitStates(configuration));
+
+  test.concurrent(`monitoring reports each state: ${configuration}`, { tags }, async () => {
+    expect(await visitOnce()).not.toEqual([]);
+  });
+
+  test.concurrent(`each state fires its alerts: ${configuration}`, {
+    tags: [...tags, 'promtool'],
+  }, async () => {
+    let before: Scrape | undefined;
+    for (const { expected, scrape } of await visitOnce()) {
+      const optionalAlerts = [...MACHINE_LOAD_ALERTS, ...(expected.laterAlerts ?? [])];
+      await expectAlerts([before ?? scrape, scrape], expected.alerts, optionalAlerts);
+      before = scrape;
+    }
   });
 }

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag chromium
 import { expect, onTestFinished, test } from 'vitest';
 import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
@@ -11,7 +13,7 @@ import { Browser, findChromium } from '../kit/browser.ts';
 import { Pair } from '../kit/pair.ts';
 import { both } from '../replication/bad-input-helpers.ts';
 
-const chromium = findChromium();
+const chromium = findChromium() ?? 'chromium';
 const POLL_OPTIONS = { timeout: 60_000 };
 
 async function textOf(browser: Browser, id: string): Promise<string> {
@@ -27,111 +29,105 @@ async function measurePage(browser: Browser): Promise<{ height: number; fitsWidt
   return { height, fitsWidth };
 }
 
-if (chromium === undefined) {
-  test('not run: the status page in a browser, because Chromium is not on the PATH or in CHROMIUM_BIN', () => {
-    expect(chromium).toBeUndefined();
-  });
-} else {
-  test('the page shows live status, then the loss of the source and of the process', async () => {
-    await using pair = await Pair.start(both);
-    pair.syncer.start();
-    await pair.syncer.caughtUp();
-    await pair.source.etcdctl(['put', 'a', 'secret-value']);
-    await using browser = await Browser.start(chromium);
-    await browser.size(1240, 900, 'light');
-    await browser.open(`http://${pair.syncer.httpAddress}/`);
+test('the page shows live status, then the loss of the source and of the process', async () => {
+  await using pair = await Pair.start(both);
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  await pair.source.etcdctl(['put', 'a', 'secret-value']);
+  await using browser = await Browser.start(chromium);
+  await browser.size(1240, 900, 'light');
+  await browser.open(`http://${pair.syncer.httpAddress}/`);
+  await expect
+    .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
+    .toMatch(/destination is keeping up/);
+  await expect.poll(() => textOf(browser, 'chart-lag'), POLL_OPTIONS).toMatch(/behind \d/);
+  const { positions } = await pair.syncer.status();
+  const digits = (await textOf(browser, 'confirmed')).replaceAll(',', '');
+  expect(Number(digits)).toBeLessThanOrEqual(positions.confirmed);
+  expect(await textOf(browser, 'peers')).toMatch(/http:\/\/127\.0\.0\.1:\d+.*streams up/);
+  // The page must report the lost source even though there is no known lag.
+  for (const member of pair.source.members) await member.stop('SIGKILL');
+  await expect
+    .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
+    .toMatch(/No source member/);
+  expect(await textOf(browser, 'verdict-action')).toContain('promote --accept-loss --dry-run');
+  await pair.syncer.kill('SIGKILL');
+  await expect
+    .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
+    .toMatch(/is not responding/);
+  expect(await browser.evaluate('document.title')).toBe(
+    '! etcd-syncer is not responding · etcd-syncer',
+  );
+  const complaints = browser.problems.filter(text => !text.includes('ERR_CONNECTION_REFUSED'));
+  expect(complaints).toEqual([]);
+});
+
+test('the page renders at 1,000 and 100,000 entries per second, light and dark, wide and narrow', async () => {
+  await using browser = await Browser.start(chromium);
+  for (const [name, factor, scheme, width] of [
+    ['light', 1, 'light', 1240],
+    ['dark', 120, 'dark', 1240],
+    ['narrow', 1, 'light', 420],
+  ] as const) {
+    const url = await serveExample(factor);
+    await browser.size(width, 900, scheme);
+    await browser.open(url);
+    await expect.poll(() => textOf(browser, 'about'), POLL_OPTIONS).toMatch(/^version/);
     await expect
-      .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
-      .toMatch(/destination is keeping up/);
-    await expect.poll(() => textOf(browser, 'chart-lag'), POLL_OPTIONS).toMatch(/behind \d/);
-    const { positions } = await pair.syncer.status();
-    const digits = (await textOf(browser, 'confirmed')).replaceAll(',', '');
-    expect(Number(digits)).toBeLessThanOrEqual(positions.confirmed);
-    expect(await textOf(browser, 'peers')).toMatch(/http:\/\/127\.0\.0\.1:\d+.*streams up/);
-    // The page must report the lost source even though there is no known lag.
-    for (const member of pair.source.members) await member.stop('SIGKILL');
-    await expect
-      .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
-      .toMatch(/No source member/);
-    expect(await textOf(browser, 'verdict-action')).toContain('promote --accept-loss --dry-run');
-    await pair.syncer.kill('SIGKILL');
-    await expect
-      .poll(() => textOf(browser, 'verdict-text'), POLL_OPTIONS)
-      .toMatch(/is not responding/);
-    expect(await browser.evaluate('document.title')).toBe(
-      '! etcd-syncer is not responding · etcd-syncer',
+      .poll(() => browser.evaluate(`document.querySelectorAll('.curve').length`), POLL_OPTIONS)
+      .toBe(8);
+    const { height, fitsWidth } = await measurePage(browser);
+    expect(fitsWidth, `${name}: the page fits the window's width`).toBe(true);
+    await browser.size(width, height, scheme);
+    expect((await browser.screenshot()).length).toBeGreaterThan(10_000);
+    const label = `document.querySelector('#chart-entries svg').getAttribute('aria-label')`;
+    expect(await browser.evaluate(label)).toMatch(/^Entries confirmed: entries .*peak .*\/s/);
+  }
+  expect(browser.problems).toEqual([]);
+});
+
+test('the page shows the fields specific to each source and to replica mode', async () => {
+  await using browser = await Browser.start(chromium);
+  const counts = {
+    nodes: 7,
+    sessions: 2,
+    closed_nodes: 0,
+    digests_equal: 0,
+    digest_mismatches: 0,
+    digest_differs: false,
+    without_digest: 0,
+    snapshots: 1,
+  };
+  const members = [{ id: 'abc', state: 'away', index: 0 }];
+  for (const [sections, panel, text, positions] of [
+    [{ watch: { comparisons: 0, all_leases: true, auth: false } }, 'source', 'not readable', 6],
+    [{ zookeeper: { way: 'client', ...counts } }, 'source', 'ZooKeeper client', 5],
+    [
+      { replica: { leading: true, term: 1, index: 1, committed: 1, compared: 0, members } },
+      'destination',
+      'abcaway',
+      4,
+    ],
+  ] as const) {
+    await browser.open(await serveExample(1, sections));
+    await expect.poll(() => textOf(browser, panel), POLL_OPTIONS).toContain(text);
+    expect(await browser.evaluate(`document.querySelectorAll('#positions li').length`)).toBe(
+      positions,
     );
-    const complaints = browser.problems.filter(text => !text.includes('ERR_CONNECTION_REFUSED'));
-    expect(complaints).toEqual([]);
-  });
+  }
+});
 
-  test('the page renders at 1,000 and 100,000 entries per second, light and dark, wide and narrow', async () => {
-    await using browser = await Browser.start(chromium);
-    for (const [name, factor, scheme, width] of [
-      ['light', 1, 'light', 1240],
-      ['dark', 120, 'dark', 1240],
-      ['narrow', 1, 'light', 420],
-    ] as const) {
-      const url = await serveExample(factor);
-      await browser.size(width, 900, scheme);
-      await browser.open(url);
-      await expect.poll(() => textOf(browser, 'about'), POLL_OPTIONS).toMatch(/^version/);
-      await expect
-        .poll(() => browser.evaluate(`document.querySelectorAll('.curve').length`), POLL_OPTIONS)
-        .toBe(8);
-      const { height, fitsWidth } = await measurePage(browser);
-      expect(fitsWidth, `${name}: the page fits the window's width`).toBe(true);
-      await browser.size(width, height, scheme);
-      expect((await browser.screenshot()).length).toBeGreaterThan(10_000);
-      const label = `document.querySelector('#chart-entries svg').getAttribute('aria-label')`;
-      expect(await browser.evaluate(label)).toMatch(/^Entries confirmed: entries .*peak .*\/s/);
-    }
-    expect(browser.problems).toEqual([]);
-  });
-
-  test('the page shows the fields specific to each source and to replica mode', async () => {
-    await using browser = await Browser.start(chromium);
-    const counts = {
-      nodes: 7,
-      sessions: 2,
-      closed_nodes: 0,
-      digests_equal: 0,
-      digest_mismatches: 0,
-      digest_differs: false,
-      without_digest: 0,
-      snapshots: 1,
-    };
-    const members = [{ id: 'abc', state: 'away', index: 0 }];
-    for (const [sections, panel, text, positions] of [
-      [{ watch: { comparisons: 0, all_leases: true, auth: false } }, 'source', 'not readable', 6],
-      [{ zookeeper: { way: 'client', ...counts } }, 'source', 'ZooKeeper client', 5],
-      [
-        { replica: { leading: true, term: 1, index: 1, committed: 1, compared: 0, members } },
-        'destination',
-        'abcaway',
-        4,
-      ],
-    ] as const) {
-      await browser.open(await serveExample(1, sections));
-      await expect.poll(() => textOf(browser, panel), POLL_OPTIONS).toContain(text);
-      expect(await browser.evaluate(`document.querySelectorAll('#positions li').length`)).toBe(
-        positions,
-      );
-    }
-  });
-
-  test('the arrow keys select individual points of a chart', async () => {
-    await using browser = await Browser.start(chromium);
-    await browser.size(1240, 900, 'light');
-    await browser.open(await serveExample(1));
-    const now = async () => textOf(browser, 'chart-lag');
-    await expect.poll(now, POLL_OPTIONS).toMatch(/behind \d/);
-    expect(await now()).not.toMatch(/\d\d:\d\d:\d\d/);
-    await browser.evaluate(`document.querySelector('#chart-lag svg').focus()`);
-    await browser.send('Input.dispatchKeyEvent', { type: 'keyDown', key: 'ArrowLeft' });
-    await expect.poll(now, POLL_OPTIONS).toMatch(/\d\d:\d\d:\d\d/);
-  });
-}
+test('the arrow keys select individual points of a chart', async () => {
+  await using browser = await Browser.start(chromium);
+  await browser.size(1240, 900, 'light');
+  await browser.open(await serveExample(1));
+  const now = async () => textOf(browser, 'chart-lag');
+  await expect.poll(now, POLL_OPTIONS).toMatch(/behind \d/);
+  expect(await now()).not.toMatch(/\d\d:\d\d:\d\d/);
+  await browser.evaluate(`document.querySelector('#chart-lag svg').focus()`);
+  await browser.send('Input.dispatchKeyEvent', { type: 'keyDown', key: 'ArrowLeft' });
+  await expect.poll(now, POLL_OPTIONS).toMatch(/\d\d:\d\d:\d\d/);
+});
 
 /** Serves the page with a detailed example status, at `factor` thousand entries per second. */
 async function serveExample(factor: number, sections: Partial<Status> = {}): Promise<string> {

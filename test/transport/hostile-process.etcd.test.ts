@@ -1,9 +1,10 @@
+// @module-tag nightly
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { FakePeer } from '../kit/fake-peer.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';
 import { Pair } from '../kit/pair.ts';
-import { RUNS_ALL_VERSIONS } from '../kit/releases.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { ATTACKS, type Attack, forgedSnapshot } from './attacks.ts';
 import { type MemberState, statesOf } from './wiretap.ts';
 
@@ -13,7 +14,7 @@ if (current === undefined) throw new Error('no etcd release is available: see `n
 /** From 3.6 on, the leader panics on an acknowledgement of entries that it never sent. */
 const strict = releases
   .filter(({ line }) => line === '3.6' || line === '3.7')
-  .slice(RUNS_ALL_VERSIONS ? 0 : -1);
+  .slice(IS_NIGHTLY ? 0 : -1);
 
 async function attack(pair: Pair, who: 'stranger' | 'liar', attacks: readonly Attack[]) {
   const source = await stateOf(pair);

@@ -103,25 +103,23 @@ test('allows the local disk more time than a silent sender, and the final check 
   }
 });
 
-const fault = SmallDisk.unavailableReason();
-test.runIf(fault === undefined)(
-  'aborts and removes a snapshot that does not fit on the disk, which the log and state share',
-  async () => {
-    // In MiB: the reserve, the amount written between two free-space checks, and a margin.
-    using disk = SmallDisk.mount(256 + 64 + 10);
-    const { dataDir } = disk;
-    async function* body(): AsyncGenerator<Buffer> {
-      yield snapshotPrefix();
-      for (let i = 0; i < 90; i += 1) yield Buffer.alloc(MIB);
-      expect.unreachable('the snapshot was read to its end');
-    }
-    const receiving = receiveSnapshot(requestOf(body()), {
-      dir: dataDir,
-      maxMessageBytes: MIB,
-      maxSnapshotBytes: 100 * MIB,
-      isPeer: () => true,
-    });
-    await expect(receiving).rejects.toThrow(/not enough disk space for the snapshot: .* free/);
-    expect(readdirSync(dataDir)).toEqual([]);
-  },
-);
+test('aborts and removes a snapshot that does not fit on the disk, which the log and state share', {
+  tags: ['tmpfs'],
+}, async () => {
+  // In MiB: the reserve, the amount written between two free-space checks, and a margin.
+  using disk = SmallDisk.mount(256 + 64 + 10);
+  const { dataDir } = disk;
+  async function* body(): AsyncGenerator<Buffer> {
+    yield snapshotPrefix();
+    for (let i = 0; i < 90; i += 1) yield Buffer.alloc(MIB);
+    expect.unreachable('the snapshot was read to its end');
+  }
+  const receiving = receiveSnapshot(requestOf(body()), {
+    dir: dataDir,
+    maxMessageBytes: MIB,
+    maxSnapshotBytes: 100 * MIB,
+    isPeer: () => true,
+  });
+  await expect(receiving).rejects.toThrow(/not enough disk space for the snapshot: .* free/);
+  expect(readdirSync(dataDir)).toEqual([]);
+});

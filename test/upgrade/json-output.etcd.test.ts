@@ -1,3 +1,4 @@
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 // Written by scripts/list-surface.ts.
 import released from '../../testdata/surface.json' with { type: 'json' };

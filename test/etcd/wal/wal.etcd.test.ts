@@ -1,3 +1,4 @@
+// @module-tag ci
 import { readdirSync, readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -8,8 +9,8 @@ import { EntryType } from '../../../src/etcd/wire/types.ts';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { MAIN } from '../../kit/main-file.ts';
-import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { CommandError, runCommand } from '../../kit/run-command.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { MemberClient } from '../../oracle/client.ts';
 
 const releases = await availableReleases();
@@ -19,7 +20,7 @@ if (releases.length === 0) throw new Error('no etcd release is available: see `n
  * test/oracle also reads the WAL of every minor version, so in CI two are enough for the two-file
  * case.
  */
-const chosen = RUNS_ALL_VERSIONS
+const chosen = IS_NIGHTLY
   ? releases
   : releases.filter((_, i) => i === 0 || i === releases.length - 1);
 

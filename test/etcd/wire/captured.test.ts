@@ -1,3 +1,4 @@
+// @module-tag ci
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';

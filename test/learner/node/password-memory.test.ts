@@ -1,3 +1,4 @@
+// @module-tag ci
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -18,24 +19,21 @@ function passwordOf(number: number): string {
   return String.fromCharCode(...letters);
 }
 
-test.runIf(process.platform === 'linux')(
-  'leaves no copy of a password in process memory after hashing it',
-  async () => {
-    const child = spawn(
-      process.execPath,
-      [await bundleForTest(join(import.meta.dirname, 'password-memory-child.mjs'))],
-      { stdio: ['ignore', 'pipe', 'inherit'] },
-    );
-    try {
-      const [hashed] = (await once(child.stdout, 'data')) as [Buffer];
-      expect(hashed.toString()).toBe(`${ENTRIES}\n`);
-      const kept = passwordOf(KEPT);
-      const all = Array.from({ length: ENTRIES }, (_, i) => passwordOf(i));
-      const found = searchProcessMemory(child.pid ?? 0, [kept, ...all]).map(({ text }) => text);
-      expect(found).toContain(kept);
-      expect(found.filter(text => text !== kept)).toEqual([]);
-    } finally {
-      child.kill('SIGKILL');
-    }
-  },
-);
+test('leaves no copy of a password in process memory after hashing it', async () => {
+  const child = spawn(
+    process.execPath,
+    [await bundleForTest(join(import.meta.dirname, 'password-memory-child.mjs'))],
+    { stdio: ['ignore', 'pipe', 'inherit'] },
+  );
+  try {
+    const [hashed] = (await once(child.stdout, 'data')) as [Buffer];
+    expect(hashed.toString()).toBe(`${ENTRIES}\n`);
+    const kept = passwordOf(KEPT);
+    const all = Array.from({ length: ENTRIES }, (_, i) => passwordOf(i));
+    const found = searchProcessMemory(child.pid ?? 0, [kept, ...all]).map(({ text }) => text);
+    expect(found).toContain(kept);
+    expect(found.filter(text => text !== kept)).toEqual([]);
+  } finally {
+    child.kill('SIGKILL');
+  }
+});

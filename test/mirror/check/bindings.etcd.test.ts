@@ -1,7 +1,8 @@
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { Pair } from '../../kit/pair.ts';
-import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { checkPair } from './run-check.ts';
 
 const all = await availableReleases();
@@ -15,7 +16,7 @@ const rotation = all.map((source, i) => ({
 }));
 const pairs = [
   { source: current, destination: newest },
-  ...(RUNS_ALL_VERSIONS ? [{ source: newest, destination: newest }, ...rotation] : []),
+  ...(IS_NIGHTLY ? [{ source: newest, destination: newest }, ...rotation] : []),
 ];
 
 test.each(pairs)(

@@ -1,9 +1,11 @@
+// @module-tag ci
 import { expect } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';
 import { longTest } from '../../kit/long.ts';
 import { Pair } from '../../kit/pair.ts';
-import { RUNS_ALL_VERSIONS, releasesForLongSuites } from '../../kit/releases.ts';
+import { releasesForLongSuites } from '../../kit/releases.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { OperatorToken } from './operator-token.ts';
 import { plantDifferences, prepareSource } from './planted.ts';
 import { checkPair } from './run-check.ts';
@@ -11,7 +13,7 @@ import { checkPair } from './run-check.ts';
 const all = await availableReleases();
 const current = all.find(({ version }) => version === '3.5.30') ?? all.at(-1);
 if (current === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
-const old = RUNS_ALL_VERSIONS ? all.filter(({ version }) => version.startsWith('3.4.')) : [];
+const old = IS_NIGHTLY ? all.filter(({ version }) => version.startsWith('3.4.')) : [];
 const few = await releasesForLongSuites(1);
 const pairs = [
   ...few.map(source => ({ source, destination: current })),
@@ -42,7 +44,7 @@ const DONE = {
   leases_revoked: 2,
   kept: 0,
 };
-/** The test's 23 checks take 300 s alongside the rest of `npm run test:all` on two cores. */
+/** The test's 23 checks take 300 s alongside the rest of the nightly run on two cores. */
 const TIMEOUT_MS = 900_000;
 /**
  * Number of clean runs before differences are planted, the same as in `npm run drills -- --only

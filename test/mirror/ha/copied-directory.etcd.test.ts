@@ -1,3 +1,4 @@
+// @module-tag ci
 import { cpSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';

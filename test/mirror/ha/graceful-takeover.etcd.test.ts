@@ -1,3 +1,4 @@
+// @module-tag nightly
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { expect } from 'vitest';
 import { FaultRig } from '../../faults/rig.ts';
 import { availableReleases } from '../../kit/binaries.ts';

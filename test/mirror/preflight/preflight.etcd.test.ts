@@ -1,3 +1,4 @@
+// @module-tag ci
 import { describe, expect, test } from 'vitest';
 import type { Finding } from '../../../src/base/errors/finding.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
@@ -5,7 +6,6 @@ import { EtcdCluster } from '../../kit/cluster.ts';
 import { Program } from '../../kit/program.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../sources/zookeeper/kit/jars.ts';
 import { ZooKeeperRegistry } from '../../sources/zookeeper/kit/registry.ts';
 import { EtcdRegistry, type Registry } from './registries.ts';
 
@@ -16,17 +16,12 @@ import { EtcdRegistry, type Registry } from './registries.ts';
 
 const release = await binariesFor('3.5');
 
-/** How to start each kind, and why it cannot run on this machine, if so. */
-const KINDS: Readonly<
-  Record<string, readonly [() => Promise<Registry>, missing?: string | undefined]>
-> = {
+/** How to start each kind, and what that requires. */
+const KINDS: Readonly<Record<string, readonly [() => Promise<Registry>, tags?: string[]]>> = {
   raft: [() => EtcdRegistry.start(release, 'raft')],
   watch: [() => EtcdRegistry.start(release, 'watch')],
-  zookeeper: [() => ZooKeeperRegistry.start('observer'), whyNoZooKeeper(NEWEST_ZOOKEEPER)],
-  'zookeeper, as a client': [
-    () => ZooKeeperRegistry.start('client'),
-    whyNoZooKeeper(NEWEST_ZOOKEEPER),
-  ],
+  zookeeper: [() => ZooKeeperRegistry.start('observer'), ['zookeeper']],
+  'zookeeper, as a client': [() => ZooKeeperRegistry.start('client'), ['zookeeper']],
 };
 
 /** A source, an etcd-syncer process that follows it, and the destination. */
@@ -99,38 +94,33 @@ class Fixture implements AsyncDisposable {
   }
 }
 
-for (const [kind, [open, missing]] of Object.entries(KINDS)) {
-  describe.skipIf(missing !== undefined)(`a ${kind} source`, () => contract(open, kind));
+for (const [kind, [open, tags = []]] of Object.entries(KINDS)) {
+  describe(`a ${kind} source`, { tags }, () => contract(open, kind));
 }
 
 // These tests mostly wait, so they run concurrently.
-for (const [kind, [open, missing]] of Object.entries(KINDS)) {
-  test
-    .skipIf(missing !== undefined)
-    .concurrent(`a ${kind} source never stalls silently`, async () => {
-      await using fixture = await Fixture.start(open);
-      const { registry, syncer } = fixture;
-      await registry.set('/key', '1');
-      syncer.start();
-      await syncer.caughtUp();
-      fixture.signalDestination('SIGSTOP');
-      await registry.set('/key', '2');
-      await syncer.until(({ phase }) => phase === 'stalled');
-      expect(await syncer.status()).toMatchObject({
-        stall: { side: 'destination' },
-        verdict: { state: 'bad', side: 'destination', code: 'DEST_UNREACHABLE' },
-      });
-      expect(await syncer.code('/readyz')).toBe(503);
-      expect(await syncer.get('/metrics')).toContain('etcd_syncer_phase{phase="stalled"} 1');
-      await until(
-        () => /REPLICATION_STALLED.*DEST_UNREACHABLE/.test(syncer.output),
-        'the log line',
-      );
-      fixture.signalDestination('SIGCONT');
-      await fixture.expectKeys({ '/key': '2' });
-      await syncer.caughtUp();
-      expect(await syncer.code('/readyz')).toBe(200);
+for (const [kind, [open, tags = []]] of Object.entries(KINDS)) {
+  test.concurrent(`a ${kind} source never stalls silently`, { tags }, async () => {
+    await using fixture = await Fixture.start(open);
+    const { registry, syncer } = fixture;
+    await registry.set('/key', '1');
+    syncer.start();
+    await syncer.caughtUp();
+    fixture.signalDestination('SIGSTOP');
+    await registry.set('/key', '2');
+    await syncer.until(({ phase }) => phase === 'stalled');
+    expect(await syncer.status()).toMatchObject({
+      stall: { side: 'destination' },
+      verdict: { state: 'bad', side: 'destination', code: 'DEST_UNREACHABLE' },
     });
+    expect(await syncer.code('/readyz')).toBe(503);
+    expect(await syncer.get('/metrics')).toContain('etcd_syncer_phase{phase="stalled"} 1');
+    await until(() => /REPLICATION_STALLED.*DEST_UNREACHABLE/.test(syncer.output), 'the log line');
+    fixture.signalDestination('SIGCONT');
+    await fixture.expectKeys({ '/key': '2' });
+    await syncer.caughtUp();
+    expect(await syncer.code('/readyz')).toBe(200);
+  });
 }
 
 function contract(open: () => Promise<Registry>, kind: string): void {

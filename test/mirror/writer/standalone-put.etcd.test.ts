@@ -1,3 +1,4 @@
+// @module-tag ci
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { EtcdCluster } from '../../kit/cluster.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
@@ -6,7 +7,8 @@ import { toBigInt } from '../../../src/etcd/client/int64.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { freePort } from '../../kit/ports.ts';
-import { RUNS_ALL_VERSIONS, releasesForLongSuites } from '../../kit/releases.ts';
+import { releasesForLongSuites } from '../../kit/releases.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
 import { MemberClient } from '../../oracle/client.ts';
 import { CHECKPOINT_KEY, CLUSTER_ID, Rig, type RigOptions } from './rig.ts';
@@ -185,7 +187,7 @@ describe.each(releases)('etcd $version', one => {
 });
 
 describe('on a single etcd release', () => {
-  test.each(RUNS_ALL_VERSIONS ? [2, 3, 5, 6, 10] : [2, 5])(
+  test.each(IS_NIGHTLY ? [2, 3, 5, 6, 10] : [2, 5])(
     'writes to a destination with --max-txn-ops=%i',
     async maxTxnOps => {
       await using cluster = await EtcdCluster.start({

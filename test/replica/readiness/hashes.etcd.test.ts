@@ -1,3 +1,4 @@
+// @module-tag ci
 import { open, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
@@ -7,10 +8,10 @@ import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import type { EtcdMember } from '../../kit/cluster.ts';
 import { membersListedBy } from '../../kit/peer-port.ts';
 import { Program } from '../../kit/program.ts';
-import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { beginSwitchover, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
 import type { Syncer } from '../../kit/syncer.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
 import { extraMembers, startSwitchable } from '../switchover/fixture.ts';
 
@@ -118,7 +119,7 @@ test("the source's NOSPACE alarm is cleared", async () => {
   expect(await put(pair, 'new', pair.members[0])).toBeGreaterThan(1_000);
 });
 
-test.each(RUNS_ALL_VERSIONS ? (['3.5', '3.6', '3.7'] as const) : (['3.5'] as const))(
+test.each(IS_NIGHTLY ? (['3.5', '3.6', '3.7'] as const) : (['3.5'] as const))(
   'with TLS and auth on %s, a source is released, and its standby is promoted and fails back',
   async version => {
     using certs = new CertificateFolder();

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { readFileSync, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -16,7 +17,6 @@ import { command, succeed } from '../kit/operator.ts';
 const programs = await binariesFor('3.6');
 const SMALL_LOG = ['--log-max-size=4MiB'];
 const SHORT_SOURCE_LOG = ['--snapshot-count=10', '--snapshot-catchup-entries=5'];
-const hasNoDisk = SmallDisk.unavailableReason() !== undefined;
 
 async function startCaughtUp(options: Omit<ReplicaPairOptions, 'programs'>): Promise<ReplicaPair> {
   const pair = await ReplicaPair.start({ programs, ...options });
@@ -118,28 +118,27 @@ for (const [run, size, restarts] of [
   );
 }
 
-test.skipIf(hasNoDisk)(
-  'the log does not fill a small disk, whether the standby is up or down',
-  async () => {
-    using disk = SmallDisk.mount(300);
-    await using pair = await startCaughtUp({ syncerOptions: { dataDir: disk.dataDir } });
-    const { syncer } = pair;
-    disk.resize(24);
-    for (let i = 0; i < 3; i += 1) {
-      await write(pair, 180);
-      await syncer.caughtUp();
-    }
-    await stopAll(pair.members);
-    await write(pair, 520);
-    await syncer.until(({ verdict }) => verdict?.code === 'LOG_FULL');
-    expect(syncer.output).toContain('the disk of --data-dir is nearly full');
-    for (const member of pair.members) member.start();
+test('the log does not fill a small disk, whether the standby is up or down', {
+  tags: ['tmpfs'],
+}, async () => {
+  using disk = SmallDisk.mount(300);
+  await using pair = await startCaughtUp({ syncerOptions: { dataDir: disk.dataDir } });
+  const { syncer } = pair;
+  disk.resize(24);
+  for (let i = 0; i < 3; i += 1) {
+    await write(pair, 180);
     await syncer.caughtUp();
-    await pair.untilEqual();
-  },
-);
+  }
+  await stopAll(pair.members);
+  await write(pair, 520);
+  await syncer.until(({ verdict }) => verdict?.code === 'LOG_FULL');
+  expect(syncer.output).toContain('the disk of --data-dir is nearly full');
+  for (const member of pair.members) member.start();
+  await syncer.caughtUp();
+  await pair.untilEqual();
+});
 
-test.skipIf(hasNoDisk)('a failover that cannot write to the disk says so', async () => {
+test('a failover that cannot write to the disk says so', { tags: ['tmpfs'] }, async () => {
   using disk = SmallDisk.mount(300);
   await using pair = await startCaughtUp({ syncerOptions: { dataDir: disk.dataDir } });
   const { snapshots } = new DataDir(disk.dataDir);

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFailed, test } from 'vitest';
@@ -5,8 +6,8 @@ import { binariesFor } from '../../kit/binaries.ts';
 import { type EtcdCluster, EtcdMember } from '../../kit/cluster.ts';
 import { longTest } from '../../kit/long.ts';
 import { freePort } from '../../kit/ports.ts';
-import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import type { Syncer } from '../../kit/syncer.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
 import { OrdinaryPair } from '../kit/ordinary-pair.ts';
 
@@ -126,7 +127,7 @@ async function activeOf(first: Syncer, second: Syncer): Promise<Syncer> {
   return active;
 }
 
-for (const minor of RUNS_ALL_VERSIONS ? ['3.5', '3.6', '3.7'] : ['3.5']) {
+for (const minor of IS_NIGHTLY ? ['3.5', '3.6', '3.7'] : ['3.5']) {
   const programs = await binariesFor(minor);
 
   test(`a standby of ${minor} grows and shrinks, and survives a member that never starts`, async () => {

@@ -1,9 +1,10 @@
+// @module-tag ci
 import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
-import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import type { Syncer } from '../../kit/syncer.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
 import { OrdinaryPair, recreate } from '../kit/ordinary-pair.ts';
 
@@ -26,7 +27,7 @@ async function goThroughAllRoles(pair: OrdinaryPair, instance: Syncer): Promise<
   await pair.expectReplication(b);
 }
 
-test.each(RUNS_ALL_VERSIONS ? (['3.5', '3.6', '3.7'] as const) : (['3.7'] as const))(
+test.each(IS_NIGHTLY ? (['3.5', '3.6', '3.7'] as const) : (['3.7'] as const))(
   'on %s, an ordinary cluster is adopted, and takes every role without further options',
   async version => {
     await using pair = await OrdinaryPair.start({ programs: await binariesFor(version), size: 3 });
@@ -72,7 +73,7 @@ test(
       ];
       const tls = { client: server(''), peer: ['--peer-client-cert-auth', ...server('peer-')] };
       const args = [...client(`${name}-`), ...server(peerPrefix)];
-      return { programs, size: RUNS_ALL_VERSIONS ? 3 : 1, tls, ctlFlags: client(''), args };
+      return { programs, size: IS_NIGHTLY ? 3 : 1, tls, ctlFlags: client(''), args };
     };
     const [source, dest] = [await site('source', 'peer-'), await site('dest', 'standby-peer-')];
     await using pair = await OrdinaryPair.start(source, dest);

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { expect, test } from 'vitest';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { longTest } from '../../kit/long.ts';

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { rmSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';

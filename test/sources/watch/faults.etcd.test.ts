@@ -1,3 +1,4 @@
+// @module-tag ci
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
@@ -5,14 +6,14 @@ import type { EtcdCluster } from '../../kit/cluster.ts';
 import { readVersions } from '../../kit/compare.ts';
 import { Load, PAUSE_MS, seededRandom } from '../../kit/load.ts';
 import { Pair } from '../../kit/pair.ts';
-import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 
 const releases = await availableReleases();
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
 if (release === undefined) throw new Error('no etcd binary is available: see `npm run etcd`');
 const both = { source: release, destination: release, isWatched: true };
-const KILLS = RUNS_ALL_VERSIONS ? 50 : 6;
-const LEADER_KILLS = RUNS_ALL_VERSIONS ? 10 : 2;
+const KILLS = IS_NIGHTLY ? 50 : 6;
+const LEADER_KILLS = IS_NIGHTLY ? 10 : 2;
 const COMPACT_MS = 2_000;
 /**
  * `LeaseSweep` needs two passes to claim a lease that a killed process granted and that has since

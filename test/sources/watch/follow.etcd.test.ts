@@ -1,3 +1,4 @@
+// @module-tag quick
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';

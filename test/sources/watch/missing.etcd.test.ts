@@ -1,3 +1,4 @@
+// @module-tag ci
 import { expect, test } from 'vitest';
 import { availableReleases, binariesFor } from '../../kit/binaries.ts';
 import { forEachKey } from '../../kit/bulk.ts';

@@ -1,10 +1,11 @@
+// @module-tag ci
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
-import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 
-const KEYS = RUNS_ALL_VERSIONS ? 10_000_000 : 500_000;
+const KEYS = IS_NIGHTLY ? 10_000_000 : 500_000;
 
 test('keeps memory bounded during an initial copy of many keys', async () => {
   const tsx = join(import.meta.dirname, '../../..', 'node_modules', '.bin', 'tsx');

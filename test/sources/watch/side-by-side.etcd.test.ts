@@ -1,10 +1,11 @@
+// @module-tag nightly
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { differences, readContents } from '../../kit/compare.ts';
 import { Pair } from '../../kit/pair.ts';
-import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { Syncer } from '../../kit/syncer.ts';
+import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
 import { checkPair } from '../../mirror/check/run-check.ts';
 import { Generator } from '../../oracle/generate.ts';
@@ -12,8 +13,8 @@ import { OracleLoad, type Requests } from '../../oracle/load.ts';
 import type { Operation } from '../../oracle/operations.ts';
 
 const releases = await availableReleases();
-const OPERATIONS = RUNS_ALL_VERSIONS ? 6_000 : 1_200;
-const KILLS = RUNS_ALL_VERSIONS ? 6 : 2;
+const OPERATIONS = IS_NIGHTLY ? 6_000 : 1_200;
+const KILLS = IS_NIGHTLY ? 6 : 2;
 const WORKERS = 8;
 const SEED = 41_007;
 /** `LeaseSweep` needs two passes to claim the leases that a killed process granted. */

@@ -1,3 +1,5 @@
+// @module-tag ci
+// @module-tag zookeeper
 import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
@@ -12,7 +14,6 @@ import { Program } from '../../kit/program.ts';
 import { until } from '../../kit/until.ts';
 import { OperatorToken } from '../../mirror/check/operator-token.ts';
 import type { JsonReport } from '../../mirror/check/run-check.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { Churn, Shell, write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
@@ -77,7 +78,7 @@ async function checkAsCaughtUp({
   }
 }
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('check with ZooKeeper', () => {
+describe('check with ZooKeeper', () => {
   test('reports no differences under load, finds tampered keys, and notices stopped replication', async () => {
     using token = new OperatorToken();
     await using pair = await RegistryPair.start({ tickTime: 500, args: [token.flag] });

@@ -158,7 +158,7 @@ test('a list above the limit is refused by its length, with the name of the pare
 });
 
 // Only Linux has more than one loopback address by default.
-test.runIf(process.platform === 'linux')('every address of a DNS name is tried', async () => {
+test('every address of a DNS name is tried', async () => {
   const { port } = await serve(answering(GRANTED));
   const idle = await serve(socket => socket.destroy(), '127.0.0.2', port);
   expect((await open({ ...idle, host: 'zk.test' })).server).toBe(`zk.test:${port} (127.0.0.1)`);

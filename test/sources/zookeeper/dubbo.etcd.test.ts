@@ -1,3 +1,5 @@
+// @module-tag nightly
+// @module-tag zookeeper
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -5,9 +7,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
 import { killOnExit } from '../../kit/at-end.ts';
-import { RUNS_ALL_VERSIONS } from '../../kit/releases.ts';
 import { until } from '../../kit/until.ts';
-import { dubboJars, JAVA, NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
+import { dubboJars, JAVA } from './kit/jars.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const SOURCE = fileURLToPath(new URL('kit/Dubbo.java', import.meta.url));
@@ -55,37 +56,34 @@ class DubboProcess implements AsyncDisposable {
   }
 }
 
-test.runIf(RUNS_ALL_VERSIONS && whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined)(
-  'a Dubbo consumer on etcd finds a ZooKeeper provider, keeps it through a ZooKeeper outage, sees it leave, and can move back',
-  async () => {
-    const jars = await dubboJars();
-    await using pair = await RegistryPair.start({ args: ['--prefix=/dubbo'], tickTime: 1_000 });
-    const { ensemble, destination, syncer } = pair;
-    const [server] = ensemble.servers;
-    const zooKeeper = `zookeeper://127.0.0.1:${server?.clientPort}`;
-    const etcd = `etcd3://${new URL(destination.endpoints[0] ?? '').host}`;
-    await using provider = new DubboProcess(jars, ensemble.dir, 'register', zooKeeper, PROVIDER);
-    await provider.waitForOutput('ready');
-    syncer.start();
-    await syncer.caughtUp();
-    await using consumer = new DubboProcess(jars, ensemble.dir, 'subscribe', etcd, CONSUMER);
-    await consumer.waitForOutput('told dubbo://10.0.0.5:20880/');
-    await consumer.waitForOutput('ready');
-    const before = consumer.output;
-    await server?.stop();
-    await sleep(QUIET_MS);
-    expect(consumer.output).toBe(before);
-    server?.start();
-    await ensemble.ready();
-    await syncer.caughtUp();
-    await provider.leave();
-    await consumer.waitForOutput('told empty://');
-    consumer.output = '';
-    await using again = new DubboProcess(jars, ensemble.dir, 'register', zooKeeper, PROVIDER);
-    await again.waitForOutput('ready');
-    await consumer.waitForOutput('told dubbo://10.0.0.5:20880/');
-    await consumer.leave();
-    await using back = new DubboProcess(jars, ensemble.dir, 'subscribe', zooKeeper, CONSUMER);
-    await back.waitForOutput('told dubbo://10.0.0.5:20880/');
-  },
-);
+test('a Dubbo consumer on etcd finds a ZooKeeper provider, keeps it through a ZooKeeper outage, sees it leave, and can move back', async () => {
+  const jars = await dubboJars();
+  await using pair = await RegistryPair.start({ args: ['--prefix=/dubbo'], tickTime: 1_000 });
+  const { ensemble, destination, syncer } = pair;
+  const [server] = ensemble.servers;
+  const zooKeeper = `zookeeper://127.0.0.1:${server?.clientPort}`;
+  const etcd = `etcd3://${new URL(destination.endpoints[0] ?? '').host}`;
+  await using provider = new DubboProcess(jars, ensemble.dir, 'register', zooKeeper, PROVIDER);
+  await provider.waitForOutput('ready');
+  syncer.start();
+  await syncer.caughtUp();
+  await using consumer = new DubboProcess(jars, ensemble.dir, 'subscribe', etcd, CONSUMER);
+  await consumer.waitForOutput('told dubbo://10.0.0.5:20880/');
+  await consumer.waitForOutput('ready');
+  const before = consumer.output;
+  await server?.stop();
+  await sleep(QUIET_MS);
+  expect(consumer.output).toBe(before);
+  server?.start();
+  await ensemble.ready();
+  await syncer.caughtUp();
+  await provider.leave();
+  await consumer.waitForOutput('told empty://');
+  consumer.output = '';
+  await using again = new DubboProcess(jars, ensemble.dir, 'register', zooKeeper, PROVIDER);
+  await again.waitForOutput('ready');
+  await consumer.waitForOutput('told dubbo://10.0.0.5:20880/');
+  await consumer.leave();
+  await using back = new DubboProcess(jars, ensemble.dir, 'subscribe', zooKeeper, CONSUMER);
+  await back.waitForOutput('told dubbo://10.0.0.5:20880/');
+});

@@ -1,9 +1,10 @@
+// @module-tag quick
+// @module-tag zookeeper
 import { describe, expect, test } from 'vitest';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { Churn, write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a ZooKeeper ensemble', () => {
+describe('a ZooKeeper ensemble', () => {
   test("is replicated as a snapshot followed by transactions, each matching the leader's digest", async () => {
     await using pair = await RegistryPair.start({
       properties: ['znode.container.checkIntervalMs=500'],

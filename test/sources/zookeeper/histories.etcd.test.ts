@@ -1,13 +1,14 @@
+// @module-tag nightly
+// @module-tag zookeeper
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { Program } from '../../kit/program.ts';
 import { Ensemble } from './kit/ensemble.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { Churn, write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper history', () => {
+describe('ZooKeeper history', () => {
   test('loses nothing across SIGKILLs, and deletes nothing while the ensemble is down', async () => {
     await using pair = await RegistryPair.start({ tickTime: 500 });
     const { syncer, ensemble } = pair;

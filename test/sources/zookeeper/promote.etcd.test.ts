@@ -1,8 +1,9 @@
+// @module-tag ci
+// @module-tag zookeeper
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const SASL = 'zookeeper.authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider';
@@ -19,7 +20,7 @@ async function promote(pair: RegistryPair, ...args: readonly string[]): Promise<
   if (pair.syncer.isRunning) expect(url).toBe(`unix:${dataDir}/admin.sock`);
 }
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('promotion from ZooKeeper', () => {
+describe('promotion from ZooKeeper', () => {
   longTest('a switchover waits for pings when tickTime is long', async () => {
     await using pair = await RegistryPair.start({ tickTime: 12_000 });
     await using _ = await shellWith(pair.ensemble, '/a');

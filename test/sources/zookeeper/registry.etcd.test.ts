@@ -1,8 +1,9 @@
+// @module-tag nightly
+// @module-tag zookeeper
 import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { until } from '../../kit/until.ts';
 import { Folder } from '../../storage/snapshot/file.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { Shell } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
@@ -15,7 +16,7 @@ async function grant({ destination }: RegistryPair, seconds: number): Promise<st
   return /lease 0*([0-9a-f]+) granted/.exec(printed)?.[1] ?? '';
 }
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('a registry in ZooKeeper', () => {
+describe('a registry in ZooKeeper', () => {
   test('maps sessions to leases and every kind of node to a key', async () => {
     await using pair = await RegistryPair.start({
       properties: ['znode.container.checkIntervalMs=500'],

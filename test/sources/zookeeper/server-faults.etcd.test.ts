@@ -1,15 +1,16 @@
+// @module-tag nightly
+// @module-tag zookeeper
 import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { until } from '../../kit/until.ts';
 import { Ensemble } from './kit/ensemble.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
-import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from './kit/jars.ts';
 import { addStaleNode } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
 const WAYS = ['observer', 'client'] as const;
 
-describe.skipIf(whyNoZooKeeper(NEWEST_ZOOKEEPER) !== undefined)('ZooKeeper server faults', () => {
+describe('ZooKeeper server faults', () => {
   test('a digest that keeps differing is reported, and replication continues', async () => {
     const properties = ['file.encoding=US-ASCII'];
     await using pair = await RegistryPair.start({ tickTime: 1_000, properties });

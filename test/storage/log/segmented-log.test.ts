@@ -494,25 +494,22 @@ test.each(['linux', 'darwin'])(
   },
 );
 
-test.runIf(process.platform === 'linux')(
-  'the lock of a frozen process is not taken when its connection backlog is full',
-  async () => {
-    const dir = folder();
-    const script = `require('node:net').createServer().listen({ path: 'lock', backlog: 1 }, () => {
+test('the lock of a frozen process is not taken when its connection backlog is full', async () => {
+  const dir = folder();
+  const script = `require('node:net').createServer().listen({ path: 'lock', backlog: 1 }, () => {
       require('node:fs').writeSync(1, 'listening');
       process.kill(process.pid, 'SIGSTOP');
     })`;
-    const owner = spawn(process.execPath, ['-e', script], { cwd: dir });
-    try {
-      await once(owner.stdout, 'data');
-      for (let attempt = 0; attempt < 5; attempt += 1) {
-        await expect(lockDirectory(dir)).rejects.toMatchObject({ code: 'LOG_LOCKED' });
-      }
-    } finally {
-      owner.kill('SIGKILL');
+  const owner = spawn(process.execPath, ['-e', script], { cwd: dir });
+  try {
+    await once(owner.stdout, 'data');
+    for (let attempt = 0; attempt < 5; attempt += 1) {
+      await expect(lockDirectory(dir)).rejects.toMatchObject({ code: 'LOG_LOCKED' });
     }
-  },
-);
+  } finally {
+    owner.kill('SIGKILL');
+  }
+});
 
 test('a stale lock socket in a directory with a long path is replaced', async () => {
   const dir = join(folder(), 'd'.repeat(100));

@@ -104,61 +104,55 @@ async function positionIn(path: string): Promise<number> {
   return store.meta.position.index;
 }
 
-test.runIf(process.platform === 'linux')(
-  'a position that was visible after a SIGKILL and restart also survives a reboot',
-  async () => {
-    const file = join(dir, 'data.mdb');
-    const store = await Store.open(dir, 5n);
-    const commit = async (index: number): Promise<void> => {
-      await store.commit({ ...store.meta, position: { index, term: 1 } }, () => undefined);
-      await store.flushed();
-    };
-    await commit(5);
-    const flushed = readFileSync(file).subarray(FLUSHED.begin, FLUSHED.end);
-    await commit(9);
-    await store.close();
-    // Simulate a SIGKILL between the commit of entry 9 and its flush.
-    const killed = readFileSync(file);
-    killed.set(flushed, FLUSHED.begin);
-    writeFileSync(file, killed);
-    expect(await positionIn(reboot(dir))).toBe(5);
+test('a position that was visible after a SIGKILL and restart also survives a reboot', async () => {
+  const file = join(dir, 'data.mdb');
+  const store = await Store.open(dir, 5n);
+  const commit = async (index: number): Promise<void> => {
+    await store.commit({ ...store.meta, position: { index, term: 1 } }, () => undefined);
+    await store.flushed();
+  };
+  await commit(5);
+  const flushed = readFileSync(file).subarray(FLUSHED.begin, FLUSHED.end);
+  await commit(9);
+  await store.close();
+  // Simulate a SIGKILL between the commit of entry 9 and its flush.
+  const killed = readFileSync(file);
+  killed.set(flushed, FLUSHED.begin);
+  writeFileSync(file, killed);
+  expect(await positionIn(reboot(dir))).toBe(5);
 
-    const again = await Store.open(dir, 5n);
-    expect(again.meta.position.index).toBe(9);
-    rmSync(`${dir}-rebooted`, { recursive: true });
-    expect(await positionIn(reboot(dir))).toBe(9);
-    await again.close();
-    rmSync(`${dir}-rebooted`, { recursive: true });
-  },
-);
+  const again = await Store.open(dir, 5n);
+  expect(again.meta.position.index).toBe(9);
+  rmSync(`${dir}-rebooted`, { recursive: true });
+  expect(await positionIn(reboot(dir))).toBe(9);
+  await again.close();
+  rmSync(`${dir}-rebooted`, { recursive: true });
+});
 
-test.runIf(process.platform === 'linux')(
-  'a copy opened on another host has every commit that was visible when it started, flushed or not',
-  async () => {
-    const store = await Store.open(dir, 5n);
-    const key = (i: number): ByteString => `k${i}` as ByteString;
-    const write = async (index: number, count: number): Promise<void> => {
-      await store.commit({ ...store.meta, position: { index, term: 1 } }, () => {
-        for (let i = 0; i < count; i += 1) store.key.put(key(i), Buffer.alloc(1_000, index));
-      });
-    };
-    const waitUntilVisible = async (index: number): Promise<void> => {
-      while (store.key.get(key(0))?.[0] !== index) await setImmediate();
-    };
-    await write(1, 5_000);
-    // The second write commits while the first is being flushed.
-    const writing = [write(2, 5_000)];
-    await waitUntilVisible(2);
-    writing.push(write(3, 1));
-    await waitUntilVisible(3);
-    const copied = join(dir, 'copy');
-    mkdirSync(copied);
-    await store.copyTo(copied);
-    await Promise.all(writing);
-    await store.close();
-    expect(await positionIn(reboot(copied))).toBe(3);
-  },
-);
+test('a copy opened on another host has every commit that was visible when it started, flushed or not', async () => {
+  const store = await Store.open(dir, 5n);
+  const key = (i: number): ByteString => `k${i}` as ByteString;
+  const write = async (index: number, count: number): Promise<void> => {
+    await store.commit({ ...store.meta, position: { index, term: 1 } }, () => {
+      for (let i = 0; i < count; i += 1) store.key.put(key(i), Buffer.alloc(1_000, index));
+    });
+  };
+  const waitUntilVisible = async (index: number): Promise<void> => {
+    while (store.key.get(key(0))?.[0] !== index) await setImmediate();
+  };
+  await write(1, 5_000);
+  // The second write commits while the first is being flushed.
+  const writing = [write(2, 5_000)];
+  await waitUntilVisible(2);
+  writing.push(write(3, 1));
+  await waitUntilVisible(3);
+  const copied = join(dir, 'copy');
+  mkdirSync(copied);
+  await store.copyTo(copied);
+  await Promise.all(writing);
+  await store.close();
+  expect(await positionIn(reboot(copied))).toBe(3);
+});
 
 test('refuses a store in another format', async () => {
   await (await Store.open(dir, 5n)).close();
@@ -176,14 +170,10 @@ test('refuses a store from another source', async () => {
   expect(readFileSync('/proc/self/maps', 'utf8')).not.toContain(dir);
 });
 
-test.runIf(process.platform === 'linux')(
-  'the file is mapped without read-ahead, which thrashes under a memory limit',
-  async () => {
-    await using _ = await Store.open(dir, 5n);
-    const maps = readFileSync('/proc/self/smaps', 'utf8');
-    const [, flags = ''] =
-      /^VmFlags: (.*)$/m.exec(maps.split(join(dir, 'data.mdb'))[1] ?? '') ?? [];
-    // `rr` is MADV_RANDOM, see proc(5).
-    expect(flags.split(' ')).toContain('rr');
-  },
-);
+test('the file is mapped without read-ahead, which thrashes under a memory limit', async () => {
+  await using _ = await Store.open(dir, 5n);
+  const maps = readFileSync('/proc/self/smaps', 'utf8');
+  const [, flags = ''] = /^VmFlags: (.*)$/m.exec(maps.split(join(dir, 'data.mdb'))[1] ?? '') ?? [];
+  // `rr` is MADV_RANDOM, see proc(5).
+  expect(flags.split(' ')).toContain('rr');
+});

@@ -1,3 +1,4 @@
+// @module-tag ci
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { SyncerError } from '../../../../src/base/errors/errors.ts';

@@ -22,27 +22,10 @@ const SERVER_DEPENDENCIES = [
   ['org.slf4j', 'slf4j-simple', '2.0.13'],
 ];
 
-/** The environment variable that passes the result of `findZooKeeper` to the test processes. */
-const MISSING = 'TEST_WITHOUT_ZOOKEEPER';
-
-/** Fetches the newest release, once for all tests. Returns the reason if it is unavailable. */
-export async function findZooKeeper(): Promise<string | undefined> {
-  let reason = whyNoZooKeeper(NEWEST_ZOOKEEPER);
-  if (reason === undefined) {
-    reason = await zooKeeperJars(NEWEST_ZOOKEEPER).then(
-      () => undefined,
-      (error: unknown) => String(error).split('\n')[0],
-    );
-  }
-  if (reason !== undefined) process.env[MISSING] = reason;
-  return reason;
-}
-
 /**
  * The reason why ZooKeeper tests cannot run, or undefined if the jars are cached or can be fetched.
  */
 export function whyNoZooKeeper(version: string): string | undefined {
-  if (process.env[MISSING] !== undefined) return process.env[MISSING];
   if (JAVA === undefined) return 'no java on the PATH or in JAVA_BIN';
   if (existsSync(folderOf(version)) || findProgram('MVN_BIN', ['mvn']) !== undefined)
     return undefined;

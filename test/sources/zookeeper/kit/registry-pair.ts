@@ -1,6 +1,7 @@
-import { binariesFor } from '../../../kit/binaries.ts';
+import { anyBinaries, binariesFor } from '../../../kit/binaries.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
 import { Syncer, type SyncerOptions } from '../../../kit/syncer.ts';
+import { TIER } from '../../../kit/tiers.ts';
 import { until } from '../../../kit/until.ts';
 import { Ensemble, type EnsembleOptions, type FollowAs } from './ensemble.ts';
 import { type ClientNode, readNodes } from './java-client.ts';
@@ -44,7 +45,7 @@ export class RegistryPair {
     const ensemble = await Ensemble.start(options);
     const started: AsyncDisposable[] = [ensemble];
     try {
-      const programs = await binariesFor('3.6');
+      const programs = await (TIER === 'quick' ? anyBinaries('3.5') : binariesFor('3.6'));
       const destination = await EtcdCluster.start({
         programs,
         flags: options.destinationFlags ?? [],

@@ -1,0 +1,33 @@
+name: Test tools
+description: Installs Node.js, the servers, and the tools that the runner image lacks
+
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-node@v4
+      with:
+        node-version: '20'
+        cache: npm
+
+    # Runs ZooKeeper. Maven, Go, Helm, kubectl and Chrome are part of the runner image.
+    - uses: actions/setup-java@v4
+      with:
+        distribution: temurin
+        java-version: '17'
+
+    - name: Cache etcd binaries and ZooKeeper jars
+      uses: actions/cache@v4
+      with:
+        path: ~/.cache/etcd-syncer
+        key: servers-${{ runner.os }}-${{ runner.arch }}-${{ hashFiles('test/kit/binaries*.ts', 'test/sources/zookeeper/kit/jars.ts') }}
+
+    - shell: bash
+      run: |
+        sudo apt-get update
+        sudo apt-get install --yes --no-install-recommends prometheus strace zsh
+        # Ubuntu's AppArmor policy allows Chrome's sandbox, but not that of the image's Chromium.
+        echo CHROMIUM_BIN=/usr/bin/google-chrome >> "$GITHUB_ENV"
+
+    # Fails if a release is unavailable, whereas the tests would skip it.
+    - shell: bash
+      run: npm run etcd

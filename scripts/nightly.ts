@@ -1,0 +1,63 @@
+// Runs the suites that have no time budget, one after the other, and sums them up. Usage:
+// `npm run test:nightly [-- SUITE...]`. Each day has new seeds; a failed suite's command repeats them.
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { createInterface } from 'node:readline';
+
+const DAY_MS = 24 * 3_600_000;
+const SEEDS_PER_DAY = 10_000;
+const seed = Math.floor(Date.now() / DAY_MS) * SEEDS_PER_DAY;
+
+const SUITES: Readonly<Record<string, string>> = {
+  tests: 'TEST_TIER=nightly npx vitest run',
+  mutations: 'npm run mutate',
+  oracle: `npm run test:oracle -- --seed ${seed}`,
+  faults: `npm run test:faults -- --seed ${seed}`,
+  drills: 'npm run drills',
+  simulation: `npx tsx test/replica/simulation/main.ts --seed ${seed} --runs ${SEEDS_PER_DAY}`,
+  lifecycle: `npm run drills -- --only lifecycle --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
+};
+
+/** The exit code of the drills if none has failed, but some lack a tool. */
+const INCOMPLETE = 2;
+
+interface Outcome {
+  readonly hasPassed: boolean;
+  readonly notRun: readonly string[];
+}
+
+async function run(command: string): Promise<Outcome> {
+  const child = spawn(command, { shell: true, stdio: ['ignore', 'pipe', 'inherit'] });
+  const closed = once(child, 'close');
+  const notRun: string[] = [];
+  for await (const line of createInterface(child.stdout)) {
+    console.log(line);
+    if (line.startsWith('not run: ')) notRun.push(line);
+  }
+  const [code] = await closed;
+  return { hasPassed: code === 0 || (code === INCOMPLETE && notRun.length > 0), notRun };
+}
+
+const named = process.argv.slice(2);
+const unknown = named.find(name => !Object.hasOwn(SUITES, name));
+if (unknown !== undefined) {
+  console.error(`unknown suite ${unknown}; the suites are ${Object.keys(SUITES).join(', ')}`);
+  process.exit(1);
+}
+
+const results: string[] = [];
+const notRun = new Set<string>();
+for (const [name, command] of Object.entries(SUITES)) {
+  if (named.length > 0 && !named.includes(name)) {
+    notRun.add(`not run: ${name}: npm run test:nightly -- ${name}`);
+    continue;
+  }
+  console.log(`\n$ ${command}`);
+  const startedMs = performance.now();
+  const outcome = await run(command);
+  const minutes = Math.round((performance.now() - startedMs) / 60_000);
+  results.push(`${outcome.hasPassed ? 'passed' : 'FAILED'} in ${minutes} min: ${command}`);
+  for (const line of outcome.notRun) notRun.add(line);
+  if (!outcome.hasPassed) process.exitCode = 1;
+}
+console.log(['', ...results, ...notRun].join('\n'));

@@ -1,0 +1,32 @@
+/*
+ * A test file declares its tier in a comment at its top: see "Run the tests" in CONTRIBUTING.md.
+ * The comment is a Vitest module tag. It is also read here, so that a run does not even load the
+ * files of other tiers, which would fetch their etcd releases.
+ */
+
+export const TIERS = ['quick', 'ci', 'nightly'] as const;
+export type Tier = (typeof TIERS)[number];
+
+/** The tier that is running. Undefined if Vitest was started directly, as for a single file. */
+export const TIER: Tier | undefined = parseTier(process.env.TEST_TIER);
+
+/** True in the nightly run, where tests use every release, more data and more rounds. */
+export const IS_NIGHTLY: boolean = TIER === 'nightly';
+
+function parseTier(text: string | undefined): Tier | undefined {
+  const tier = TIERS.find(each => each === text);
+  if (text && tier === undefined) throw new Error(`TEST_TIER must be one of ${TIERS.join(', ')}`);
+  return tier;
+}
+
+export function startsServers(file: string): boolean {
+  return file.endsWith('.etcd.test.ts');
+}
+
+/** A file that declares no tier is quick, unless it starts servers. Then it has to choose. */
+export function tierOf(file: string, text: string): Tier {
+  const tags = [...text.matchAll(/^\/\/ @module-tag (\S+)$/gm)].map(([, tag]) => tag);
+  const [tier, other] = TIERS.filter(each => tags.includes(each));
+  if (other === undefined && (tier !== undefined || !startsServers(file))) return tier ?? 'quick';
+  throw new Error(`${file} must have exactly one of the module tags ${TIERS.join(', ')}`);
+}
