@@ -1,6 +1,5 @@
 import { isDeepStrictEqual } from 'node:util';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
@@ -11,8 +10,7 @@ import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-
 import { openSourceClient } from '../../config/source-client.ts';
 import { peersOf } from '../../learner/membership/learner-member.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
-import { hasPublished, withAttributes } from '../cluster/attributes.ts';
-import { isOwn } from '../cluster/own-members.ts';
+import { hasPublished } from '../cluster/attributes.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
 import { directedConfig, standbyPeersOf } from '../records/direction.ts';
@@ -30,6 +28,18 @@ import {
   urlsOf,
 } from '../records/known-clusters.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';
+import {
+  decideAfterPoll,
+  decideAfterSearch,
+  type Expectation,
+  expectedId,
+  identifyCluster,
+  isDetached,
+  otherUrls,
+  type Poll,
+  type PollDecision,
+  type SearchDecision,
+} from './cluster-identity.ts';
 import { LateMembers } from './late-members.ts';
 import { locateStandby } from './locate-standby.ts';
 
@@ -143,7 +153,7 @@ export class ClusterObserver {
     );
     // The source's endpoints may be a name that follows the primary.
     if (side === 'standby' || view.clusterId === this.known.source?.clusterId)
-      await this.#update(side, [view], urls);
+      await this.#update(side, { asked: urls, views: [view] });
   }
 
   #poll(side: Side): Promise<void> {
@@ -164,43 +174,38 @@ export class ClusterObserver {
     if (side === 'standby' && this.#standbyPeers.length === 0) return await this.#locate('standby');
     const { config } = this.#context;
     const { count } = this.#record();
-    const isSource = roleAfter(count, side) === 'source';
+    const role = roleAfter(count, side);
+    const isSource = role === 'source';
     // The learner stores each change of its source's members as soon as it is committed.
     const identity = isSource
       ? await config.dataDir.afterSwitchovers(count).identity.read()
       : undefined;
-    const { members = [], joiningUrls = [], clusterId: knownId } = this.known[side] ?? {};
-    const expectedId = identity?.clusterId ?? knownId;
-    const isExpected = ({ clusterId }: ClusterView): boolean => clusterId === expectedId;
-    const urls = await this.#urlsToAsk(side, expectedId === undefined);
-    const views = await this.#ask(side, urls);
-    if (!isSource && count === this.#record().count) this.#checkDetached(views, urls);
-    const expected = views.filter(isExpected);
-    if (!isSource && expected.length > 0 && expected.every(view => isSplinter(view, members)))
-      return;
-    if (expected.length > 0) return await this.#update(side, expected, urls);
-    // One address that has passed to another cluster does not replace a cluster that is just down.
-    const isReplaced = 2 * views.length > Math.min(members.length, urls.length);
-    if (isReplaced && identity === undefined) return await this.#update(side, views, urls);
+    const known = this.known[side];
+    const expectation: Expectation = { role, known, pinnedId: identity?.clusterId };
+    const asked = await this.#urlsToAsk(side, expectedId(expectation) === undefined);
+    const poll: Poll = { asked, views: await this.#ask(side, asked) };
+    if (!isSource && count === this.#record().count) this.#checkDetached(poll);
 
-    const learnt = isSource ? (identity?.sourcePeers ?? []) : this.#host.sessionPeers();
-    const others = [...new Set([...learnt, ...joiningUrls, ...this.#hints[side]])].filter(
-      url => !urls.includes(url),
-    );
-    const moved = (await this.#ask(side, others)).filter(isExpected);
-    if (moved.length > 0) return await this.#update(side, moved, others);
-    if (!isSource && views.length === 0 && config.standbyPeers.length === 0)
-      await this.#locate(side);
+    let decision: PollDecision | SearchDecision = decideAfterPoll(expectation, poll);
+    if (decision.kind === 'search') {
+      const learnt = isSource ? (identity?.sourcePeers ?? []) : this.#host.sessionPeers();
+      const urls = otherUrls(poll, [
+        ...learnt,
+        ...(known?.joiningUrls ?? []),
+        ...this.#hints[side],
+      ]);
+      const search: Poll = { asked: urls, views: await this.#ask(side, urls) };
+      decision = decideAfterSearch(expectation, poll, search, config.standbyPeers.length > 0);
+    }
+    if (decision.kind === 'update') await this.#update(side, decision.poll);
+    else if (decision.kind === 'locate') await this.#locate(side);
   }
 
-  #checkDetached(views: readonly ClusterView[], asked: readonly string[]): void {
-    const listed = views.flatMap(({ members }) => members);
-    const isDetached =
-      listed.some(hasPublished) &&
-      2 * views.length > asked.length &&
-      !listed.some(member => isVirtual(member) || isOwn(member, this.#ownUrls));
+  #checkDetached(poll: Poll): void {
     const nowMs = performance.now();
-    this.#detachedSinceMs = isDetached ? (this.#detachedSinceMs ?? nowMs) : undefined;
+    this.#detachedSinceMs = isDetached(poll, this.#ownUrls)
+      ? (this.#detachedSinceMs ?? nowMs)
+      : undefined;
     if (nowMs - (this.#detachedSinceMs ?? nowMs) >= DETACHED_MS) this.#host.onDetached();
   }
 
@@ -230,20 +235,13 @@ export class ClusterObserver {
     return views.filter(view => view !== undefined);
   }
 
-  async #update(
-    side: Side,
-    views: readonly ClusterView[],
-    asked: readonly string[],
-  ): Promise<void> {
+  async #update(side: Side, poll: Poll): Promise<void> {
     const { config, logger } = this.#context;
-    const [clusterId, otherId] = new Set(views.map(view => view.clusterId));
-    if (clusterId === undefined || otherId !== undefined || this.#stop.signal.aborted) return;
     const before = this.known[side];
-    // A lagging member has an old list, so a server is kept for as long as any member lists it.
-    const listed = views.flatMap(view => serversOf(view, asked));
-    const distinct = [...new Map(listed.map(member => [member.id, member])).values()];
-    const members = withAttributes(distinct, [...listed, ...(before?.members ?? [])]);
-    if (members.length === 0) return;
+    const cluster = identifyCluster(poll, before?.members ?? []);
+    if (cluster === undefined || this.#stop.signal.aborted) return;
+    const { clusterId, members } = cluster;
+    const { views } = poll;
     const retiredUrls = retiredAfter(before, members, configuredUrls(config, side));
     const used = this.#ownUrls.filter(url => views.some(view => isListed(view.members, url)));
     const virtualUrls = used.length > 0 ? used : before?.virtualUrls;
@@ -271,25 +269,8 @@ export class ClusterObserver {
   }
 }
 
-/** A standby member that has lost its disk may run alone, with the list that the cluster grew from. */
-function isSplinter({ members }: ClusterView, known: readonly Member[]): boolean {
-  return !members.some(isVirtual) && 2 * members.length < known.length;
-}
-
 export function configuredUrls(config: Context['config'], side: Side): readonly string[] {
   return side === 'source'
     ? [...config.sourcePeers, ...config.sourceEndpoints]
     : [...config.standbyPeers, ...config.destEndpoints];
-}
-
-/**
- * Until a standby is seeded, its virtual members look like servers that have not started. A member
- * without a name may have a mistyped URL, which could lead to another cluster.
- */
-function serversOf({ members }: ClusterView, asked: readonly string[]): readonly Member[] {
-  const isServer = (member: Member): boolean =>
-    (members.some(isVirtual) && member.name !== '') ||
-    hasPublished(member) ||
-    asked.some(url => isListed([member], url));
-  return members.filter(member => !(member.isLearner || isVirtual(member)) && isServer(member));
 }
