@@ -1,11 +1,14 @@
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { emptyDataDir } from '../../../src/storage/data-dir/former-state.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
+import { crashesIn } from '../crashes.ts';
+
+vi.mock('node:fs/promises', { spy: true });
 
 const logger = createLogger({ level: 'silent', format: 'json' });
 
@@ -46,16 +49,23 @@ test("emptying the directory removes only etcd-syncer's files, and keeps the for
 test('a directory whose emptying is interrupted at any step still identifies its source, or is empty', async () => {
   await inDataDir(async dataDir => {
     await fill(dataDir);
-    // Remove everything except the two entries that hold the cluster ID.
-    for (const name of readdirSync(dataDir)) {
-      if (name !== 'log' && name !== 'identity.json') {
-        rmSync(join(dataDir, name), { recursive: true });
-        expect(await new DataDir(dataDir).clusterId()).toBe(0xabcn);
-      }
+    const emptied = ['former-state-abc', 'lost+found', 'notes'];
+    const seen = new Set<bigint | undefined>();
+    for (const { dir } of await crashesIn(dataDir, () => emptyDataDir(new DataDir(dataDir)))) {
+      const crashed = new DataDir(dir);
+      // As at a start, locking removes the files that were already moved away.
+      await (await crashed.lock()).release();
+      const clusterId = await crashed.clusterId();
+      seen.add(clusterId);
+      // Without a cluster ID, the next source would take over whatever is left.
+      if (clusterId !== undefined) await emptyDataDir(crashed);
+      expect(
+        readdirSync(dir)
+          .filter(name => name !== 'lock')
+          .sort(),
+      ).toEqual(emptied);
     }
-    await emptyDataDir(new DataDir(dataDir));
-    expect(await new DataDir(dataDir).clusterId()).toBeUndefined();
-    expect(existsSync(new DataDir(dataDir).former)).toBe(false);
+    expect([...seen]).toEqual([0xabcn, undefined]);
   });
 });
 
