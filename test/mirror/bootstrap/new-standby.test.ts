@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { pino } from 'pino';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { decodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { loadConfig } from '../../../src/config/load.ts';
@@ -8,8 +8,11 @@ import { identifyRaftSource } from '../../../src/learner/membership/source-acces
 import { NewStandby } from '../../../src/mirror/bootstrap/new-standby.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { closeStorage, openStorage } from '../../../src/storage/data-dir/storage.ts';
+import { crashesIn } from '../../storage/crashes.ts';
 import { Folder, readAll } from '../../storage/snapshot/file.ts';
 import { etcdImage, field, lease, row, tombstone, uint64 } from '../../storage/snapshot/records.ts';
+
+vi.mock('node:fs/promises', { spy: true });
 
 const CLUSTER = 0xabcn;
 const CHECKPOINT = '__etcd_syncer__/abc';
@@ -150,16 +153,19 @@ describe('a repeated run', () => {
     stopped.stop();
     await expect(running).rejects.toMatchObject({ code: 'INTERRUPTED' });
     expect(readdirSync(folder.dir).filter(name => name.includes('standby'))).toEqual([]);
-    await standbyOf(folder).run();
-    const first = await readStandby(folder);
+    const crashes = await crashesIn(folder.dir, () => standbyOf(folder).run());
+    const { keys, leases } = await readStandby(folder);
 
-    // Simulates a crash just before the last step.
-    expect(readdirSync(folder.path('data/snapshot')).sort()).toEqual(['99-3.db', '99-3.json']);
-    rmSync(folder.path('standby.db'));
-    await standbyOf(folder).run();
-    const second = await readStandby(folder);
-    expect(second.keys).toEqual(first.keys);
-    expect(second.leases).toEqual(first.leases);
+    const seen = new Set<boolean>();
+    for (const crashed of crashes) {
+      const isPublished = existsSync(crashed.path('standby.db'));
+      seen.add(isPublished);
+      // A run refuses to overwrite the file, so everything else must be in place before it.
+      if (!isPublished) await standbyOf(crashed).run();
+      expect(readdirSync(crashed.path('data/snapshot')).sort()).toEqual(['99-3.db', '99-3.json']);
+      expect(await readStandby(crashed)).toMatchObject({ keys, leases });
+    }
+    expect([...seen]).toEqual([false, true]);
   });
 
   test('refuses to overwrite a file or to use a snapshot older than the data directory', async () => {

@@ -1,10 +1,13 @@
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import { Generations } from '../../../src/storage/state/generations.ts';
 import { State } from '../../../src/storage/state/state.ts';
+import { crashesIn } from '../crashes.ts';
+
+vi.mock('node:fs/promises', { spy: true });
 
 const dirs: string[] = [];
 afterEach(() => {
@@ -71,15 +74,26 @@ test('a crash at any step leaves the old state or the new one', async () => {
   const again = await third.openGeneration(100);
   expect(again.meta.position.index).toBe(100);
 
-  // A crash while CURRENT is being written.
+  // A crash at each file operation of the switch, after an earlier one left a partial CURRENT.
   writeFileSync(join(dir, 'CURRENT.tmp'), '9');
-  await third.switchTo(again, 40);
+  const crashes = await crashesIn(dir, () => third.switchTo(again, 40));
   expect([third.confirmed.index, third.checkpointIndex, third.getKey(KEY)?.modRevision]).toEqual([
     100, 40, 100,
   ]);
   await third.close();
   expect(await afterRestart(dir)).toEqual([100, 100]);
   expect(readdirSync(dir).filter(name => /^\d/.test(name))).toEqual(['100']);
+  const seen = new Set<string>();
+  for (const crashed of crashes) {
+    // A missing generation would be recreated empty, and look like the old one.
+    const { currentDir } = await Generations.open(crashed.dir);
+    expect(existsSync(currentDir)).toBe(true);
+    const recovered = await State.open(crashed.dir, 5n);
+    const { confirmed, checkpointIndex } = recovered;
+    seen.add(`${confirmed.index} ${checkpointIndex} ${recovered.getKey(KEY)?.modRevision}`);
+    await recovered.close();
+  }
+  expect([...seen]).toEqual(['0 0 undefined', '100 40 100']);
 
   // A crash between the switch and the cleanup: the next start removes the old generation and keeps
   // the one being loaded.
