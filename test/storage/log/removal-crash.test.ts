@@ -112,6 +112,7 @@ test('a crash at any point of a reset leaves the log at its new base', async () 
       await fill(log, appends);
       const base = { index: log.lastIndex + 10, term: log.lastTerm };
       const crashes = await crashesIn(() => log.reset(base));
+      expect(crashes).not.toEqual([]);
       const { hardState } = log;
       await log.close();
       for (const crashed of crashes) {

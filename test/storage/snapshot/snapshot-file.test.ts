@@ -288,7 +288,8 @@ describe('a snapshot file', () => {
   test('uses the previous meta page after a crash during a commit', async () => {
     const image = etcdImage({ key: [row(2, 'a')] });
     const data = image.build();
-    data.writeUInt8(0xff, image.pageSize + 40);
+    // Tear the newer page's root, so that a reader that trusted the page would fail.
+    data.writeUInt8(0xff, image.pageSize + 32);
     expect((await read(data)).rows).toHaveLength(1);
   });
 

@@ -1,10 +1,10 @@
 // @module-tag ci
 import { execFile } from 'node:child_process';
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { applyInTurns } from '../../../src/apply/apply-in-turns.ts';
 import { sourceProfile } from '../../../src/apply/semantics.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
@@ -12,6 +12,7 @@ import type { Change } from '../../../src/base/model/changes.ts';
 import { Writer } from '../../../src/etcd/wire/cursor.ts';
 import type { Entry } from '../../../src/etcd/wire/types.ts';
 import { TooManyKeys } from '../../../src/storage/state/live-key-reader.ts';
+import type { TableWrite } from '../../../src/storage/state/redo.ts';
 import { State } from '../../../src/storage/state/state.ts';
 import { Store } from '../../../src/storage/state/store.ts';
 import { MemoryState } from '../../apply/memory-state.ts';
@@ -192,25 +193,33 @@ test('a write that spans several transactions is atomic across a crash at any po
   const before = store.meta;
   const auth = { ...before.auth, revision: 12 };
   const meta = { ...before, position: { index: 8, term: 2 }, revision: 9, auth };
-  let isDone = false;
-  const writing = store.commitInTurns(meta, writes).then(() => {
-    isDone = true;
-  });
-  // Each copy holds what a crash at that moment would leave.
+  // Each copy holds what a crash at that moment would leave. There is one for each chunk of 5,000
+  // writes, both while it is stored as a redo record and while it is applied.
   const copies: string[] = [];
-  while (!isDone) {
+  const crash = (): void => {
     const copy = folder();
-    mkdirSync(copy, { recursive: true });
-    await store.copyTo(copy);
+    copyFileSync(join(dir, 'data.mdb'), join(copy, 'data.mdb'));
     copies.push(copy);
+  };
+  function* crashing(): Generator<TableWrite> {
+    for (const [i, write] of writes.entries()) {
+      if (i % 5_000 === 0) crash();
+      yield write;
+    }
+    crash();
   }
-  await writing;
+  const put = store.key.put.bind(store.key);
+  vi.spyOn(store.key, 'put').mockImplementation((name, value) => {
+    if (Number(name.slice(1)) % 5_000 === 0) crash();
+    put(name, value);
+  });
+  await store.commitInTurns(meta, crashing());
   await store.close();
   const seen = new Set<number>();
   for (const copy of [...copies, dir]) {
     const left = await Store.open(copy, CLUSTER);
     const { index } = left.meta.position;
-    seen.add(index);
+    if (copy !== dir) seen.add(index);
     expect(left.key.count).toBe(index === 8 ? 30 : 30_000);
     expect(left.meta).toEqual(index === 8 ? meta : before);
     if (index === 8) expect(left.key.get(key(7_000))).toEqual(Buffer.from([0xff, 7]));
@@ -219,7 +228,7 @@ test('a write that spans several transactions is atomic across a crash at any po
     expect(left.key.count).toBe(index === 8 ? 30 : 29_996);
     await left.close();
   }
-  expect(seen).toContain(8);
+  expect([...seen]).toEqual([before.position.index, 8]);
 }, 60_000);
 
 longTest(
