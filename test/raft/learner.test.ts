@@ -293,10 +293,11 @@ test('under any schedule, never acknowledges more than is durable or sends a ter
     fc.property(fc.array(arbitraryAppend, { maxLength: 40 }), steps => {
       const shell = new Shell();
       let highestTerm = 0;
+      let durableIndex = 0;
       for (const { prev, count, term, commit, sync } of steps) {
         highestTerm = Math.max(highestTerm, term);
         shell.now += 60;
-        shell.step(
+        const ready = shell.step(
           append(
             prev,
             shell.terms.termAt(prev) ?? term,
@@ -305,13 +306,18 @@ test('under any schedule, never acknowledges more than is durable or sends a ter
             term,
           ),
         );
+        const [first] = ready.entries;
+        if (first !== undefined) durableIndex = Math.min(durableIndex, first.index - 1);
         shell.handleReady(shell.learner.tick(shell.now));
-        if (sync) shell.sync();
+        if (sync) {
+          shell.sync();
+          durableIndex = shell.terms.lastIndex;
+        }
         expect(shell.learner.commit).toBeLessThanOrEqual(shell.terms.lastIndex);
         for (const sent of shell.sent) {
           expect(sent.term).toBeLessThanOrEqual(highestTerm);
           if (sent.type === MessageType.AppResp && !sent.reject)
-            expect(sent.index).toBeLessThanOrEqual(shell.terms.lastIndex);
+            expect(sent.index).toBeLessThanOrEqual(durableIndex);
         }
         shell.sent = [];
       }
