@@ -192,11 +192,14 @@ test.concurrent('a failed lookup is retried and never counts as an empty lease',
   await b.write([grant(101n), b.put('b10/k', 'x', 101n)]);
   await bind('a10/k', 101n);
   const lookUp = b.client.leaseTimeToLive.bind(b.client);
-  b.client.leaseTimeToLive = () => {
-    b.client.leaseTimeToLive = lookUp;
-    return Promise.reject(new SyncerError('DEST_UNREACHABLE', 'no answer'));
+  let lookups = 0;
+  b.client.leaseTimeToLive = async (...request) => {
+    lookups += 1;
+    if (lookups === 1) throw new SyncerError('DEST_UNREACHABLE', 'no answer');
+    return await lookUp(...request);
   };
   await b.write([b.delete('b10/k'), revoke(101n)]);
+  expect(lookups).toBeGreaterThan(1);
   expect(await keysOf(101n)).toEqual(['a10/k']);
 });
 
