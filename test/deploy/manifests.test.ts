@@ -288,7 +288,7 @@ describe('kubernetes', () => {
     }
   });
 
-  test('restarted pods finish an interrupted promotion', () => {
+  test('pods run with --ha and --after-promote', () => {
     const config = loadConfig({ config: join(ROOT, folder, 'config.yaml') }, {});
     expect(config).toMatchObject({ ha: true, afterPromote: true });
   });

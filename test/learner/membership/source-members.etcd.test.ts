@@ -19,7 +19,7 @@ if (release === undefined) throw new Error('no etcd binary is available: see `np
 const logger = createLogger({ level: 'silent', format: 'json' });
 const PEER_URL = 'http://127.0.0.1:1';
 
-test('retries adding the learner when etcd rejects it temporarily', async () => {
+test('reports a retryable error when etcd rejects the learner temporarily', async () => {
   await using cluster = await EtcdCluster.start({ programs: release });
   const access = { tls: undefined, user: undefined, password: undefined, side: 'source' } as const;
   const source = new EtcdClient({ endpoints: cluster.endpoints, ...access });
