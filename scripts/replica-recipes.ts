@@ -1,14 +1,15 @@
-// The recipes of record-samples.ts for switchover, failover, failback and --ha in replica mode.
+// The recipes of record-samples.ts for a seeded standby in replica mode.
 import assert from 'node:assert/strict';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 import { DATA, type Operation, type Sample } from '../test/upgrade/sample.ts';
-import { leaveBacklog, replicate, stop } from './sample-steps.ts';
+import { leaveBacklog, replicate, stop, waitForStep } from './sample-steps.ts';
 
 type Recorder = (sample: Sample) => Promise<void>;
+
+const ROOT = { name: 'root', password: 'a-password-of-the-tests' };
 
 /** Completes a switchover, and leaves a backlog in the new direction. */
 export async function reversed(sample: Sample): Promise<void> {
@@ -59,6 +60,80 @@ export async function failedOverWithPassive(sample: Sample): Promise<void> {
   await stop(active);
 }
 
+/** Leaves a timeline of each cluster. Each ends with a write to undo. */
+export async function withTwoTimelines(sample: Sample): Promise<void> {
+  const { source, destination } = sample;
+  const syncer = await replicate(sample);
+  await syncer.until(({ history }) => history?.windows.length === 1);
+  await source.delete(`${DATA}deleted`);
+  await sample.perform('switchover');
+  await syncer.until(({ history }) => history?.windows.length === 2);
+  await destination.put(`${DATA}followed`, 'by mistake');
+  await source.untilValue(`${DATA}followed`, 'by mistake');
+  await stop(syncer);
+}
+
+/**
+ * Leaves replica record 2. Logins at the standby raise its raft index, so etcd-syncer pads the
+ * source's log, and omits that padding from the standby's. The standby is down by then, so its
+ * backlog spans the omitted entries. The backlog also disables auth, so that tests need no login.
+ */
+export async function withOmittedEntries(sample: Sample): Promise<void> {
+  const { source, destination } = sample;
+  await stop(await replicate(sample));
+  await source.call('auth/user/add', ROOT);
+  await source.call('auth/user/grant', { user: ROOT.name, role: 'root' });
+  await source.call('auth/enable', {});
+  const syncer = await sample.run(0, [`--source-user=${ROOT.name}:${ROOT.password}`]);
+  await syncer.caughtUp();
+  await until(() => destination.call('auth/authenticate', ROOT), 'a login at the standby');
+  for (let i = 0; i < 20; i += 1) await destination.call('auth/authenticate', ROOT);
+  await destination.stop('SIGKILL');
+  assert(
+    (await syncer.status()).replica?.tokens_ahead,
+    'padded too early; record the sample again',
+  );
+  await syncer.until(({ replica }) => replica?.tokens_ahead === 0);
+  const { token } = await source.call<{ token: string }>('auth/authenticate', ROOT);
+  await source.call('auth/disable', {}, token);
+  const revision = await source.put(`${DATA}backlog`, 'second');
+  const { raftIndex } = await source.call<{ raftIndex: string }>('maintenance/status', {});
+  await syncer.until(({ positions }) => positions.durable >= Number(raftIndex));
+  await source.call('kv/compaction', { revision, physical: true });
+  await syncer.kill('SIGKILL');
+  assert.equal(JSON.parse(readFileSync(join(sample.dataDir(), 'standby.json'), 'utf8')).format, 2);
+}
+
+/** Kills `promote --standby-only` after it has raised the revision, so that only the mark has the old one. */
+export async function interruptedStandbyPromotion(sample: Sample): Promise<void> {
+  const { destination } = sample;
+  await stop(await replicate(sample));
+  const common = await destination.revision();
+  const interrupt = new AbortController();
+  const promotion = sample.command(standbyOnlyArgs(sample), interrupt.signal, 'SIGKILL');
+  await until(async () => (await destination.revision()) > common, 'the revision to rise');
+  interrupt.abort();
+  const { stderr } = await promotion;
+  assert(
+    (await destination.memberNames()).some(name => name.endsWith(`-1${common}-promoting`)),
+    `the kill missed the first step; record the sample again\n${stderr}`,
+  );
+}
+
+/** Leaves a promoted standby and no data directory, so that only the promotion key has the common revision. */
+export async function promotedStandby(sample: Sample): Promise<void> {
+  await stop(await replicate(sample));
+  rmSync(sample.dataDir(), { recursive: true });
+  // The default would make the archive thirty times as large.
+  await sample.output([...standbyOnlyArgs(sample), '--bump-revision=1000']);
+  await diverge(sample);
+}
+
+function standbyOnlyArgs({ destination }: Sample): string[] {
+  const flags = ['--mode=replica', `--standby-peers=${destination.peerUrl}`];
+  return ['promote', '--standby-only', '--accept-loss', ...flags];
+}
+
 async function startInstances(sample: Sample): Promise<{ active: Syncer; passive: Syncer }> {
   const active = await replicate(sample);
   const passive = await sample.run(1);
@@ -76,10 +151,13 @@ async function startInstances(sample: Sample): Promise<{ active: Syncer; passive
 
 /** Promotes the standby while the source is down. Then the source returns, and each gets a write. */
 async function failOver(sample: Sample): Promise<void> {
-  const { source, destination } = sample;
-  await source.stop();
+  await sample.source.stop();
   await sample.operate(['promote', '--accept-loss']);
-  await source.startAndWait();
+  await sample.source.startAndWait();
+  await diverge(sample);
+}
+
+async function diverge({ source, destination }: Sample): Promise<void> {
   await source.put(`${DATA}diverged`, 'old source');
   await destination.put(`${DATA}diverged`, 'promoted');
 }
@@ -94,9 +172,7 @@ async function killDuring(
   await sample.untilReadyFor(operation);
   const interrupt = new AbortController();
   const command = sample.command([operation, '--yes', ...sample.operatorFlags()], interrupt.signal);
-  // A step may last only milliseconds, which is less than `until` waits between polls.
-  const timeout = AbortSignal.timeout(60_000);
-  while (recordedStep(sample) !== step && !timeout.aborted) await nextTurn();
+  await waitForStep(() => recordedStep(sample), step);
   await syncer.kill('SIGKILL');
   interrupt.abort();
   const { stderr } = await command;

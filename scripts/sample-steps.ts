@@ -1,5 +1,6 @@
 // The steps that the recipes of record-samples.ts have in common.
 import assert from 'node:assert/strict';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Syncer } from '../test/kit/syncer.ts';
 import { BULK, DATA, LEASE_TTL, LEASED, type Sample } from '../test/upgrade/sample.ts';
 import type { SampleServer } from '../test/upgrade/sample-server.ts';
@@ -47,4 +48,16 @@ export async function leaveBacklog(
   await syncer.until(({ positions }) => positions.durable >= before + 3);
   await source.call('kv/compaction', { revision, physical: true });
   await syncer.kill('SIGKILL');
+}
+
+export async function withBacklog(sample: Sample): Promise<void> {
+  await stop(await replicate(sample));
+  await leaveBacklog(await sample.run(), sample.source, sample.destination);
+}
+
+/** Returns once `readStep` returns the step, or after a minute. */
+export async function waitForStep(readStep: () => string | undefined, step: string): Promise<void> {
+  // A step may last only milliseconds, which is less than `until` waits between polls.
+  const timeout = AbortSignal.timeout(60_000);
+  while (readStep() !== step && !timeout.aborted) await nextTurn();
 }

@@ -1,40 +1,77 @@
 import { join } from 'node:path';
 import { binariesFor } from '../kit/binaries.ts';
 import { runCommand } from '../kit/run-command.ts';
-import { BULK, Sample } from './sample.ts';
+import { BULK, DATA, LEASED, Sample } from './sample.ts';
 
 /** Maps each path, such as `pairs[].index`, to its JSON type. */
 export type Fields = Readonly<Record<string, string>>;
 
-export const CONFIGURATIONS = ['raft', 'watch', 'zookeeper', 'replica', 'failed-over'] as const;
+type Commands = Record<string, readonly string[]>;
+
+/** The commands that need a sample of 3c29ab0, and no running instance. */
+const WITHOUT_INSTANCE = {
+  history: historyCommands,
+  'old-source-writes': async sample => ({
+    'failback --dry-run': ['failback', '--dry-run', ...sample.runFlags()],
+    'failback --yes': ['failback', '--yes', ...sample.runFlags()],
+  }),
+  'adopting-overwrite': async sample => {
+    const overwrite = `--overwrite=${await sample.destination.clusterId()}`;
+    return { adopt: ['adopt', overwrite, '--force', '--yes', ...sample.runFlags()] };
+  },
+  'promoting-standby-only': async ({ destination }) => {
+    // The command would otherwise wait minutes for the lease's client.
+    await destination.call('lease/revoke', { ID: (await destination.get(LEASED))?.lease });
+    return standbyOnly('--bump-limit=0', `--dest-endpoints=${destination.clientUrl}`);
+  },
+  'replica-promoting-standby-only': async ({ destination }) =>
+    standbyOnly('--mode=replica', '--bump-revision=1000', `--standby-peers=${destination.peerUrl}`),
+} satisfies Record<string, (sample: Sample) => Promise<Commands>>;
+type StoppedSample = keyof typeof WITHOUT_INSTANCE;
+
+export const CONFIGURATIONS = [
+  ...(['raft', 'watch', 'zookeeper', 'replica', 'failed-over'] as const),
+  ...(Object.keys(WITHOUT_INSTANCE) as StoppedSample[]),
+];
 type Configuration = (typeof CONFIGURATIONS)[number];
 
 /**
  * Fields that depend on timing, or appear only when something is wrong, such as a nearly full disk.
  * The type of a setting's value depends on the option.
  */
-const VARYING = /^(findings\[\]\.code|warnings\[\]|progress|leases\.|settings\[\]\.value$)/;
+const VARYING =
+  /^(findings\[\]\.code|(plan\.)?warnings\[\]|progress|leases\.|settings\[\]\.value$)/;
 
 /** Runs every command that prints JSON on a restored sample, and returns the fields of each. */
 export async function listJsonFields(
   configuration: Configuration,
   program?: string,
 ): Promise<Record<string, Fields>> {
+  if (configuration in WITHOUT_INSTANCE) {
+    await using sample = await Sample.restore(`3c29ab0/${configuration}`, program);
+    return await listFields(sample, await WITHOUT_INSTANCE[configuration as StoppedSample](sample));
+  }
   await using sample = await Sample.restore(`10dfc38/${configuration}`, program);
   if (configuration === 'failed-over') return await listRoleChangeFields(sample);
   const syncer = await sample.run();
   await syncer.caughtUp();
   // Plant a difference, so that `check` prints the fields that describe one.
   if (configuration !== 'replica') await sample.destination.put(`${BULK.prefix}1000`, 'changed');
+  return await listFields(sample, await commandsFor(configuration, sample));
+}
+
+async function listFields(sample: Sample, commands: Commands): Promise<Record<string, Fields>> {
   const fields: Record<string, Fields> = {};
-  for (const [name, args] of Object.entries(await commandsFor(configuration, sample))) {
+  for (const [name, args] of Object.entries(commands)) {
     const { exitCode, stdout, stderr } = await sample.command([...args, '--json']);
     const expected = name.startsWith('check') ? 1 : 0;
     if (exitCode !== expected)
       throw new Error(`${name} exited with ${exitCode}: ${stdout}${stderr}`);
-    // `log dump` prints one object per line.
-    const json = name === 'log dump' ? (stdout.split('\n')[0] ?? '') : stdout;
-    fields[name] = stableFieldsOf(json);
+    // `log dump` and `history` print one object per line.
+    const lines = stdout.trim().split('\n');
+    if (name === 'history')
+      for (const line of lines) fields[`history: ${JSON.parse(line).type}`] = stableFieldsOf(line);
+    else fields[name] = stableFieldsOf(name === 'log dump' ? (lines[0] ?? '') : stdout);
   }
   return fields;
 }
@@ -53,10 +90,7 @@ async function listRoleChangeFields(sample: Sample): Promise<Record<string, Fiel
   return fields;
 }
 
-async function commandsFor(
-  configuration: Configuration,
-  sample: Sample,
-): Promise<Record<string, readonly string[]>> {
+async function commandsFor(configuration: Configuration, sample: Sample): Promise<Commands> {
   const run = sample.runFlags();
   const promote = ['promote', ...sample.operatorFlags()];
   return {
@@ -74,7 +108,7 @@ async function commandsFor(
   };
 }
 
-async function commandsOfRaft(sample: Sample): Promise<Record<string, readonly string[]>> {
+async function commandsOfRaft(sample: Sample): Promise<Commands> {
   const file = join(sample.dir, 'backup.db');
   const source = sample.source.clientUrl;
   const { etcdctl } = await binariesFor('3.5');
@@ -95,6 +129,22 @@ async function commandsOfRaft(sample: Sample): Promise<Record<string, readonly s
       `--initial-cluster=s1=${sample.destination.peerUrl}`,
     ],
   };
+}
+
+async function historyCommands(sample: Sample): Promise<Commands> {
+  const { source } = sample;
+  const dataDir = `--data-dir=${sample.dataDir()}`;
+  const revision = (await source.get(`${DATA}followed`))?.modRevision;
+  const endpoints = `--endpoints=${source.clientUrl}`;
+  return {
+    history: ['history', '--values', dataDir],
+    restore: ['restore', `--revision=${revision}`, '--out=restored.db', dataDir],
+    undo: ['undo', `--revisions=${revision}`, '--apply', endpoints, dataDir],
+  };
+}
+
+function standbyOnly(...flags: string[]): Commands {
+  return { 'promote --standby-only': ['promote', '--standby-only', '--accept-loss', ...flags] };
 }
 
 function stableFieldsOf(json: string): Fields {

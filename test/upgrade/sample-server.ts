@@ -12,6 +12,12 @@ interface RangeResponse {
   readonly kvs?: readonly { key: string; value?: string; mod_revision: string; lease?: string }[];
 }
 
+interface ListedMember {
+  readonly name?: string;
+  readonly peerURLs: readonly string[];
+  readonly isLearner?: boolean;
+}
+
 interface Membership {
   readonly voters: number;
   readonly learnerUrls: readonly string[];
@@ -27,10 +33,10 @@ const decode = (base64 = ''): string => Buffer.from(base64, 'base64').toString()
  * A single etcd member, accessed through its JSON gateway so that no etcd-syncer code is involved.
  */
 export class SampleServer extends EtcdMember {
-  async call<Response>(path: string, request: object): Promise<Response> {
+  async call<Response>(path: string, request: object, token?: string): Promise<Response> {
     const response = await fetch(`${this.clientUrl}/v3/${path}`, {
       method: 'POST',
-      headers: { connection: 'close' },
+      headers: { connection: 'close', ...(token !== undefined && { authorization: token }) },
       body: JSON.stringify(request),
       signal: AbortSignal.timeout(REQUEST_TIMEOUT_MS),
     });
@@ -87,13 +93,29 @@ export class SampleServer extends EtcdMember {
 
   /** Needs no leader. */
   async membership(): Promise<Membership> {
-    const response = await fetch(`${this.peerUrl}/members`, { headers: { connection: 'close' } });
-    const members = (await response.json()) as { peerURLs: string[]; isLearner?: boolean }[];
+    const members = await this.#members();
     const learners = members.filter(({ isLearner }) => isLearner);
     return {
       voters: members.length - learners.length,
       learnerUrls: learners.flatMap(({ peerURLs }) => peerURLs),
     };
+  }
+
+  /** In hex. Needs no leader. */
+  async clusterId(): Promise<string> {
+    const response = await fetch(`${this.peerUrl}/members`, { headers: { connection: 'close' } });
+    await response.text();
+    return response.headers.get('x-etcd-cluster-id') ?? '';
+  }
+
+  /** Needs no leader. */
+  async memberNames(): Promise<string[]> {
+    return (await this.#members()).map(({ name = '' }) => name);
+  }
+
+  /** Needs no leader. */
+  async revision(): Promise<number> {
+    return await this.#sumOf('etcd_debugging_mvcc_current_revision');
   }
 
   async isLeader(): Promise<boolean> {
@@ -108,6 +130,11 @@ export class SampleServer extends EtcdMember {
   /** Bytes received from peers since the server started, including snapshots. */
   async receivedFromPeers(): Promise<number> {
     return await this.#sumOf('etcd_network_peer_received_bytes_total');
+  }
+
+  async #members(): Promise<readonly ListedMember[]> {
+    const response = await fetch(`${this.peerUrl}/members`, { headers: { connection: 'close' } });
+    return (await response.json()) as ListedMember[];
   }
 
   /** @param names a regular expression for metric names */

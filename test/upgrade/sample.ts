@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   existsSync,
@@ -50,11 +50,16 @@ const PORTS = {
   http: 8,
   switchover: 10,
   secondPeer: 12,
+  derived: 13,
 };
-const PORT_COUNT = 13;
+const PORT_COUNT = 17;
 
 export interface Manifest {
-  /** The last two have ports for a switchover, which `replica-ha` divides between two instances. */
+  /**
+   * The last three have ports for a switchover, which `replica-ha` divides between two instances.
+   * In `replica-adoption`, the destination starts as an ordinary cluster, and only its client URL is
+   * configured.
+   */
   readonly configuration:
     | 'raft'
     | 'watch'
@@ -62,7 +67,8 @@ export interface Manifest {
     | 'zookeeper-client'
     | 'replica'
     | 'replica-switchover'
-    | 'replica-ha';
+    | 'replica-ha'
+    | 'replica-adoption';
   /**
    * Member URLs are stored in both etcd's and etcd-syncer's data, so a sample always runs on the
    * ports that it was recorded on. They are above the range of freePort() and below the system's
@@ -91,6 +97,7 @@ export class Sample implements AsyncDisposable {
   readonly #program: string;
   readonly #portLock: Server;
   readonly #instances: Syncer[] = [];
+  readonly #commands: ChildProcess[] = [];
   #ensemble: Ensemble | undefined;
 
   private constructor(
@@ -112,7 +119,8 @@ export class Sample implements AsyncDisposable {
     };
     const virtualMembers = this.#twoUrls(PORTS.virtualMembers).map((url, i) => `syncer${i}=${url}`);
     this.source = server('source', []);
-    this.destination = server('destination', this.#isReplicaMode ? virtualMembers : []);
+    const isManualStandby = this.#isReplicaMode && manifest.configuration !== 'replica-adoption';
+    this.destination = server('destination', isManualStandby ? virtualMembers : []);
     writeFileSync(join(dir, 'token'), 'a-token-of-the-tests', { mode: 0o600 });
   }
 
@@ -209,7 +217,11 @@ export class Sample implements AsyncDisposable {
   }
 
   #replicaFlags(instance: number): string[] {
-    const { configuration } = this.#manifest;
+    const { configuration, firstPort } = this.#manifest;
+    if (configuration === 'replica-adoption') {
+      const ports = `${firstPort + PORTS.derived}-${firstPort + PORT_COUNT - 1}`;
+      return ['--mode=replica', ...this.clusterFlags, `--virtual-member-ports=${ports}`];
+    }
     const isHa = configuration === 'replica-ha';
     const ownUrls = (offset: number): string =>
       isHa ? this.#url(offset + instance) : this.#twoUrls(offset).join();
@@ -248,27 +260,48 @@ export class Sample implements AsyncDisposable {
     return syncer;
   }
 
-  /** Runs any other command to completion. Aborting `signal` sends it SIGTERM. */
-  async command(args: readonly string[], signal?: AbortSignal): Promise<CommandResult> {
+  /**
+   * The flags that select the configuration written by a failback in mirror mode. They override only
+   * its two paths, which name the temporary folder that the sample was recorded in.
+   */
+  reverseConfigFlags(): string[] {
+    const folder = readdirSync(this.dataDir()).find(name => name.startsWith('config-from-'));
+    assert(folder !== undefined, 'no failback has written a configuration');
+    return [
+      `--config=${join(this.dataDir(), folder, 'config.yaml')}`,
+      `--data-dir=${this.dataDir()}`,
+      `--http-token-file=${join(this.dir, 'token')}`,
+    ];
+  }
+
+  /** Runs a command to completion, with no flags besides `args`. Aborting `signal` sends it `kill`. */
+  async command(
+    args: readonly string[],
+    signal?: AbortSignal,
+    kill: NodeJS.Signals = 'SIGTERM',
+  ): Promise<CommandResult> {
     const child = spawn(process.execPath, [this.#program, ...args], {
       cwd: this.dir,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     killOnExit(child);
-    signal?.addEventListener('abort', () => child.kill('SIGTERM'));
+    this.#commands.push(child);
+    signal?.addEventListener('abort', () => child.kill(kill));
     const outputs = [text(child.stdout), text(child.stderr)] as const;
     const [stdout, stderr] = await Promise.all([...outputs, once(child, 'close')]);
     return { exitCode: child.exitCode, stdout, stderr };
   }
 
-  /** Runs an admin command against an instance, and returns its output. Throws if it fails. */
-  async operate(args: readonly string[], instance = 0): Promise<string> {
-    const { exitCode, stdout, stderr } = await this.command([
-      ...args,
-      ...this.operatorFlags(instance),
-    ]);
+  /** Runs a command, and returns its output. Throws if it fails. */
+  async output(args: readonly string[]): Promise<string> {
+    const { exitCode, stdout, stderr } = await this.command(args);
     assert.equal(exitCode, 0, `${args.join(' ')}: ${stdout}${stderr}`);
     return stdout;
+  }
+
+  /** Like `output`, for an admin command against an instance. */
+  async operate(args: readonly string[], instance = 0): Promise<string> {
+    return await this.output([...args, ...this.operatorFlags(instance)]);
   }
 
   /** Waits until a dry run of the operation finds no blocker. */
@@ -285,9 +318,9 @@ export class Sample implements AsyncDisposable {
     await this.operate([operation, '--yes'], instance);
   }
 
-  /** The format number of the checkpoint at the destination. */
-  async checkpointFormat(): Promise<number | undefined> {
-    const keys = [...(await this.destination.keys('__etcd_syncer__/'))];
+  /** The format number of the checkpoint at a server. */
+  async checkpointFormat(server = this.destination): Promise<number | undefined> {
+    const keys = [...(await server.keys('__etcd_syncer__/'))];
     const [, checkpoint] = keys.find(([key]) => /^[^/]+\/[0-9a-f]+$/.test(key)) ?? [];
     return checkpoint && (JSON.parse(checkpoint.value) as { format: number }).format;
   }
@@ -322,6 +355,8 @@ export class Sample implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    const running = this.#commands.filter(child => child.kill('SIGKILL'));
+    await Promise.all(running.map(child => once(child, 'exit')));
     await Promise.all(this.#instances.map(syncer => syncer[Symbol.asyncDispose]()));
     await Promise.all([this.source.stop('SIGKILL'), this.destination.stop('SIGKILL')]);
     await this.#ensemble?.[Symbol.asyncDispose]();

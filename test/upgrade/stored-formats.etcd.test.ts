@@ -3,79 +3,25 @@
 // Only the command line, the HTTP port and etcd's own API are used, so that the tests do not depend on internal names.
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../kit/long.ts';
-import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
 import { readNodes, Shell } from '../sources/zookeeper/kit/java-client.ts';
+import {
+  changedKeys,
+  expectEqual,
+  expectNoCopy,
+  expectReplicating,
+  meter,
+  NEW_KEY,
+} from './mirror-checks.ts';
 import { BULK, DATA, FAR_LESS_THAN_A_COPY, LEASE_TTL, LEASED, Sample } from './sample.ts';
-import type { SampleServer, StoredKey } from './sample-server.ts';
-
-const NEW_KEY = `${DATA}new`;
-
-/** Returns a function that reports how many bytes a server has sent since this call. */
-async function meter(server: SampleServer): Promise<() => Promise<number>> {
-  const before = await server.sentBytes();
-  return async () => (await server.sentBytes()) - before;
-}
-
-async function expectReplicating({ source, destination }: Sample, syncer: Syncer): Promise<void> {
-  await syncer.caughtUp();
-  await source.put(NEW_KEY, 'after the upgrade');
-  await destination.untilValue(NEW_KEY, 'after the upgrade');
-  await syncer.caughtUp();
-}
-
-/** Expects equal values and leases on both sides. */
-async function expectEqual({ source, destination }: Sample): Promise<void> {
-  const contents = async (server: SampleServer) =>
-    [...(await server.keys(DATA))].map(([key, { value, lease }]) => ({ key, value, lease }));
-  const expected = await contents(source);
-  expect(expected.length).toBeGreaterThan(BULK.keys);
-  expect(await contents(destination)).toEqual(expected);
-}
-
-/** Lists the keys that were created, written again or deleted. */
-function changedKeys(before: Map<string, StoredKey>, after: Map<string, StoredKey>): string[] {
-  return [...new Set([...before.keys(), ...after.keys()])]
-    .filter(key => before.get(key)?.modRevision !== after.get(key)?.modRevision)
-    .sort();
-}
-
-/**
- * Runs `upgrade`, and expects that it kept the learner, read neither cluster in full, and wrote only `changed` keys.
- */
-async function expectNoCopy(
-  sample: Sample,
-  changed: readonly string[],
-  upgrade: () => Promise<void>,
-): Promise<void> {
-  const { source, destination } = sample;
-  const before = await destination.keys(DATA);
-  const members = await source.memberIds();
-  const [sourceSent, destinationSent] = [await meter(source), await meter(destination)];
-  await upgrade();
-  expect(await sourceSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
-  expect(await destinationSent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
-  expect(await source.memberIds()).toEqual(members);
-  expect(changedKeys(before, await destination.keys(DATA))).toEqual(changed);
-  await expectEqual(sample);
-}
+import { testFrom } from './test-from.ts';
 
 const BACKLOG_AND_NEW = [`${DATA}backlog`, `${DATA}deleted`, NEW_KEY];
 
-/** The releases that have every sample. 10dfc38 changed none of the formats in this file. */
-const RECENT = { '370c6cc': test, '10dfc38': longTest };
+/** The releases that have every sample. Those after 370c6cc changed none of the formats in this file. */
+const RECENT = { '370c6cc': test, '10dfc38': longTest, '3c29ab0': longTest };
 const ALL = { '719d9bc': test, ...RECENT };
-
-/** Defines a test for each release. */
-function testFrom(
-  releases: Readonly<Record<string, typeof longTest>>,
-  title: string,
-  body: (release: string) => Promise<void>,
-): void {
-  for (const [release, define] of Object.entries(releases))
-    define(`${release}, ${title}`, () => body(release));
-}
 
 describe.concurrent('an upgrade continues without a new copy', () => {
   testFrom(ALL, 'learner: log 2, state 1, checkpoint 1, held auth', async release => {

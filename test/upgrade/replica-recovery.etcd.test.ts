@@ -1,0 +1,111 @@
+// @module-tag ci
+// Upgrades in replica mode around an adoption, a standby-only promotion or an undo, from the samples
+// of scripts/adoption-recipes.ts and scripts/replica-recipes.ts. The tests assert only what an
+// operator can observe.
+import { describe, expect, test } from 'vitest';
+import { until } from '../kit/until.ts';
+import { KEEP_HISTORY, listWrites, restoredValue } from './history-commands.ts';
+import {
+  expectFailedBack,
+  expectNotSeeded,
+  expectReplicating,
+  resumeBacklog,
+} from './replica-checks.ts';
+import { DATA, Sample } from './sample.ts';
+
+const FOLLOWED = `${DATA}followed`;
+
+describe.concurrent('3c29ab0: replication continues without a snapshot', () => {
+  // A standby that has started without a leader does not list its members at the client port.
+  test('known members 1: an adopted standby is found without --standby-peers', async () => {
+    await using sample = await Sample.restore('3c29ab0/adopted');
+    const syncer = await resumeBacklog(sample, sample.source, sample.destination);
+    await expectReplicating(sample, syncer, 0);
+    await sample.perform('switchover');
+    await expectReplicating(sample, syncer, 1);
+    await expectNotSeeded(sample.source, sample.destination);
+  });
+
+  test('replica record 2: the standby receives a backlog that spans omitted entries', async () => {
+    await using sample = await Sample.restore('3c29ab0/replica-omitted-entries');
+    const syncer = await resumeBacklog(sample, sample.source, sample.destination);
+    await expectReplicating(sample, syncer, 0);
+    await expectNotSeeded(sample.destination);
+  });
+});
+
+describe.concurrent('3c29ab0: adoption record 1', () => {
+  test('run finishes the adoption of an empty cluster', async () => {
+    await using sample = await Sample.restore('3c29ab0/adopting');
+    await expectReplicating(sample, await sample.run(), 0);
+  });
+
+  test('run rolls an overwrite back, and the destination keeps its data', async () => {
+    await using sample = await Sample.restore('3c29ab0/adopting-overwrite');
+    const { source, destination } = sample;
+    const refused = await sample.run();
+    expect(await refused.exited(), refused.output).toBe(3);
+    await until(() => refused.output.includes('ADOPTION_REFUSED'), 'the error code');
+    for (const server of [source, destination])
+      expect(await server.membership()).toEqual({ voters: 1, learnerUrls: [] });
+    await destination.put(`${DATA}writable`, 'yes');
+    expect([...(await destination.keys(DATA)).keys()]).toEqual([`${DATA}own`, `${DATA}writable`]);
+  });
+});
+
+describe.concurrent('3c29ab0: promote --standby-only', () => {
+  test('promotion mark 1: it finishes, and reports the revision from before it began', async () => {
+    await using sample = await Sample.restore('3c29ab0/replica-promoting-standby-only');
+    const { source, destination } = sample;
+    const common = Number((await source.get(FOLLOWED))?.modRevision);
+    const flags = ['--mode=replica', `--standby-peers=${destination.peerUrl}`, '--json'];
+    const output = await sample.output(['promote', '--standby-only', '--accept-loss', ...flags]);
+    expect(JSON.parse(output)).toMatchObject({ step: 'done', revision: common });
+    expect(await destination.membership()).toEqual({ voters: 1, learnerUrls: [] });
+    expect(await destination.keys(DATA)).toEqual(await source.keys(DATA));
+    expect(await destination.put(`${DATA}new`, 'yes')).toBeGreaterThan(common + 100_000);
+  });
+
+  test('promotion key 1: a new data directory fails back without --common-revision', async () => {
+    await using sample = await Sample.restore('3c29ab0/replica-promoted-standby-only');
+    const syncer = await sample.run(0, ['--after-promote']);
+    await sample.perform('failback');
+    await expectFailedBack(sample, syncer);
+  });
+});
+
+test('3c29ab0: timeline 1: both sides of a switchover can be listed, restored and undone', async () => {
+  await using sample = await Sample.restore('3c29ab0/history-two-timelines');
+  const { source: standby, destination: primary } = sample;
+  const deleted = `${DATA}deleted`;
+  const mistake = Number((await primary.get(FOLLOWED))?.modRevision);
+  const deletion = mistake - 1;
+  expect(await restoredValue(sample, deletion - 1, deleted)).toBe('soon');
+  expect(await restoredValue(sample, mistake, FOLLOWED)).toBe('by mistake');
+
+  const syncer = await sample.run(0, [KEEP_HISTORY]);
+  await syncer.caughtUp();
+  const undo = [
+    'undo',
+    '--apply',
+    `--data-dir=${sample.dataDir()}`,
+    `--endpoints=${primary.clientUrl}`,
+  ];
+  await sample.output([...undo, `--revisions=${mistake}`]);
+  await sample.output([
+    ...undo,
+    `--revisions=${deletion}`,
+    `--allow-cluster=${await primary.clusterId()}`,
+  ]);
+  await standby.untilValue(deleted, 'soon');
+  await expectReplicating(sample, syncer, 1);
+  await expect
+    .poll(() => listWrites(sample, `--revisions=${deletion}..`))
+    .toEqual([
+      { timeline: 1, key: deleted, value: undefined },
+      { timeline: 2, key: FOLLOWED, value: 'by mistake' },
+      { timeline: 2, key: FOLLOWED, value: 'yes' },
+      { timeline: 2, key: deleted, value: 'soon' },
+      { timeline: 2, key: `${DATA}new-1`, value: 'after the upgrade' },
+    ]);
+});
