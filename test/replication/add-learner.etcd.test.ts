@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import type { ErrorCode } from '../../src/base/errors/error-codes.ts';

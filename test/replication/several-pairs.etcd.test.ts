@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { mkdtempSync, writeFileSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';

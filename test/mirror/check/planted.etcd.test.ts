@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { expect } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';

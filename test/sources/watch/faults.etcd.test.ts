@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';

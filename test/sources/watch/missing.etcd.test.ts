@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 import { expect, test } from 'vitest';
 import { availableReleases, binariesFor } from '../../kit/binaries.ts';
 import { forEachKey } from '../../kit/bulk.ts';
