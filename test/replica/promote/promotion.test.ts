@@ -1,3 +1,4 @@
+// @module-tag ci
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
