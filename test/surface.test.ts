@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import type { FieldsOf } from '../scripts/fields-of.ts';

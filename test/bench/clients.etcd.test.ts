@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import { loadInBulk } from '../../bench/bulk-load.ts';
 import { expectSameKeys } from '../../bench/compare.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { FaultLink } from '../kit/fault-link.ts';

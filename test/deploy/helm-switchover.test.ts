@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { describe, expect, test } from 'vitest';
 import { CLUSTERS, MEMBERS, STANDBY_MEMBERS } from './chart-values.ts';
 import { find, notesOf, render } from './helm.ts';

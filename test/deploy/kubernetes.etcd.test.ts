@@ -2,6 +2,7 @@
 // @module-tag helm
 // @module-tag kube-apiserver
 // @module-tag kubectl
+
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';

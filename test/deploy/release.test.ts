@@ -1,4 +1,5 @@
 // @module-tag ci
+
 // The parts of a release. The `packages` drill tests the finished packages.
 import { once } from 'node:events';
 import {

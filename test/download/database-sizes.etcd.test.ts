@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { loadConfig } from '../../src/config/load.ts';

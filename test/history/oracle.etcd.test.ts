@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { expect, test } from 'vitest';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { until } from '../kit/until.ts';

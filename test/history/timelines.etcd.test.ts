@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';

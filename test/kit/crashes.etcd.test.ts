@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import { availableReleases } from './binaries.ts';
 import { EtcdCluster } from './cluster.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import { releasePairs } from '../replication/auth-helpers.ts';
 import { runEndToEnd } from './end-to-end.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { describe, expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';

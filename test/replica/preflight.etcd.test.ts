@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import type { Finding } from '../../src/base/errors/finding.ts';
 import { binariesFor } from '../kit/binaries.ts';

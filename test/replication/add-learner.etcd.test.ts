@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';
 import type { ErrorCode } from '../../src/base/errors/error-codes.ts';

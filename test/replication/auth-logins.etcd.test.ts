@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { execFile } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { promisify } from 'node:util';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import type { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';

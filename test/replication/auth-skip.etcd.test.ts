@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { Pair } from '../kit/pair.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { describe, expect, test } from 'vitest';
 import { message } from '../../src/etcd/wire/raft-message.ts';
 import { MessageType } from '../../src/etcd/wire/types.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';

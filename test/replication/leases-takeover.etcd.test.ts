@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { describe, expect } from 'vitest';

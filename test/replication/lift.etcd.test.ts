@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { describe, expect, test, vi } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair, isActive, isWarm } from '../kit/ha-pair.ts';

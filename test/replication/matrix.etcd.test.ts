@@ -1,4 +1,5 @@
 // @module-tag quick
+
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../kit/load.ts';

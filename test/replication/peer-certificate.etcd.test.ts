@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { connect } from 'node:tls';
 import { expect, test } from 'vitest';
 import { Authority, CertificateFolder, type CertificateOptions } from '../kit/certs.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { execFileSync } from 'node:child_process';
 import { closeSync, openSync, readdirSync, rmSync, utimesSync, writeSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test, vi } from 'vitest';
 import { encodeConfChange } from '../../src/etcd/wire/conf-change.ts';

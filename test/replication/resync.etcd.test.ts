@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { describe, expect, test } from 'vitest';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Range } from 'etcd3';

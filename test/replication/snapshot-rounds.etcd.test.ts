@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import { fill } from '../kit/bulk.ts';
 import { EtcdCluster } from '../kit/cluster.ts';

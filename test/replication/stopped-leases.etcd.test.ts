@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';

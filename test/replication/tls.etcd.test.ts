@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { request } from 'node:https';
 import { describe, expect, test } from 'vitest';
 import { Authority, CertificateFolder, type CertificatePaths } from '../kit/certs.ts';

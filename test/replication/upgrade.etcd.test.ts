@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { describe, expect, test, vi } from 'vitest';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { availableReleases } from '../kit/binaries.ts';

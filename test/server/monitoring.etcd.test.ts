@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import { METRICS } from '../../src/base/metric-names.ts';
 import { CONFIGURATIONS, type Configuration } from '../../src/base/model/configuration.ts';

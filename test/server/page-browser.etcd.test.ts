@@ -1,5 +1,6 @@
 // @module-tag ci
 // @module-tag chromium
+
 import { expect, onTestFinished, test } from 'vitest';
 import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { encodeMessage, message } from '../../src/etcd/wire/raft-message.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
 import { FakePeer } from '../kit/fake-peer.ts';

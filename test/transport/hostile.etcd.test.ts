@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FakePeer } from '../kit/fake-peer.ts';

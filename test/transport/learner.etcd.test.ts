@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { readFile, writeFile } from 'node:fs/promises';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { describe, expect, test } from 'vitest';
 // Written by scripts/list-surface.ts.
 import released from '../../testdata/surface.json' with { type: 'json' };

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 // Upgrades in replica mode, from the samples of scripts/replica-recipes.ts. The tests assert what an
 // operator can observe, not how this build stores it or which steps it takes.
 import { describe, expect, test } from 'vitest';

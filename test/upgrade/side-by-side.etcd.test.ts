@@ -1,5 +1,6 @@
 // @module-tag ci
 // @module-tag previous-release
+
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { switchOver, untilAllEqual } from '../kit/switchover.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 // Upgrades in place: this build starts on what a release has left on disk and in both clusters (scripts/record-samples.ts).
 // Only the command line, the HTTP port and etcd's own API are used, so that the tests do not depend on internal names.
 import { describe, expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { type Conditions, parseLife } from './life.ts';

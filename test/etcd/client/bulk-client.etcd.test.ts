@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';

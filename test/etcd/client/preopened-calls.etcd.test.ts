@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { applyEntry } from '../../../src/apply/apply-entry.ts';

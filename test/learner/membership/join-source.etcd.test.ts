@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { expect, test } from 'vitest';

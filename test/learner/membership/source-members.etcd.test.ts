@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';

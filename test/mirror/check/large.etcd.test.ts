@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { bulkKey, fill } from '../../kit/bulk.ts';

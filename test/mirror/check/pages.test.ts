@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { Pair } from '../../kit/pair.ts';

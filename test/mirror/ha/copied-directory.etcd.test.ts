@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { cpSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';

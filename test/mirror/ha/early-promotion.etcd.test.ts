@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';

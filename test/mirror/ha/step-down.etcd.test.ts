@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect } from 'vitest';
 import { FaultRig } from '../../faults/rig.ts';
 import { availableReleases } from '../../kit/binaries.ts';

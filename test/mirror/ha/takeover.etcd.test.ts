@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { describe, expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { fill } from '../../kit/bulk.ts';

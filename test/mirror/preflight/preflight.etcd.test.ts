@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { describe, expect, test } from 'vitest';
 import type { Finding } from '../../../src/base/errors/finding.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { pino } from 'pino';
 import { expect, test } from 'vitest';
 import { contextOf } from '../../../src/config/context.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { expect, test } from 'vitest';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../../kit/binaries.ts';

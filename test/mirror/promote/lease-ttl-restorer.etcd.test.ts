@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { pino } from 'pino';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';

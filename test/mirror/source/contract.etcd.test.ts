@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';

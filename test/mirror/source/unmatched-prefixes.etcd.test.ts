@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';

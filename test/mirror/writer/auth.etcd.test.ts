@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';

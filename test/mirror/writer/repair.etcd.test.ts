@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 import { NEW_AUTH_STATE } from '../../../src/base/model/auth.ts';

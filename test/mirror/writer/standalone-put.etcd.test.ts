@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest';
 import { EtcdCluster } from '../../kit/cluster.ts';

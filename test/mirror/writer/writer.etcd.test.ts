@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { Etcd3 } from 'etcd3';
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { describe, expect, test } from 'vitest';
 import { Dice } from '../../oracle/dice.ts';
 import { type ModelInstance, ModelStandby } from './model-standby.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';
 import { connect, createServer, type Socket } from 'node:net';

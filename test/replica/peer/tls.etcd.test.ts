@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';

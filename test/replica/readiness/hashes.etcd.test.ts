@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { open, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

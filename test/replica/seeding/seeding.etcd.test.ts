@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { readFileSync, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFailed, test } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Simulation } from './launch.ts';
 import { COPIES, FAULTS, OPERATIONS } from './plan.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';

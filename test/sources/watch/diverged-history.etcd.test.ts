@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { cpSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';

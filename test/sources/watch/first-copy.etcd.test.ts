@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { readdirSync, rmSync } from 'node:fs';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';

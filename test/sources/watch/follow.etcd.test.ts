@@ -1,3 +1,5 @@
+// @module-tag quick
+
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { Load, PAUSE_MS } from '../../kit/load.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { CheckpointWatch } from '../../drills/checkpoint-watch.ts';

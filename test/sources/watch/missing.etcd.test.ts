@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { expect, test } from 'vitest';
 import { availableReleases, binariesFor } from '../../kit/binaries.ts';
 import { forEachKey } from '../../kit/bulk.ts';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
 import { promisify } from 'node:util';

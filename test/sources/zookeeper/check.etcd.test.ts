@@ -1,5 +1,6 @@
 // @module-tag nightly
 // @module-tag zookeeper
+
 import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';

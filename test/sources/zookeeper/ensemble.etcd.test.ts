@@ -1,5 +1,6 @@
 // @module-tag nightly
 // @module-tag zookeeper
+
 import { describe, expect, test } from 'vitest';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { until } from '../../kit/until.ts';

@@ -1,5 +1,6 @@
 // @module-tag ci
 // @module-tag zookeeper
+
 import { describe, expect, test } from 'vitest';
 import { CertificateFolder } from '../../kit/certs.ts';
 import { Program } from '../../kit/program.ts';

@@ -1,5 +1,6 @@
 // @module-tag quick
 // @module-tag zookeeper
+
 import { describe, expect, test } from 'vitest';
 import { Churn, write } from './kit/java-client.ts';
 import { RegistryPair } from './kit/registry-pair.ts';

@@ -1,5 +1,6 @@
 // @module-tag nightly
 // @module-tag zookeeper
+
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import { IS_NIGHTLY } from '../../kit/tiers.ts';

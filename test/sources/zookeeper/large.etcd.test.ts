@@ -1,5 +1,6 @@
 // @module-tag nightly
 // @module-tag zookeeper
+
 import { expect, test } from 'vitest';
 import { MemorySampler } from '../../drills/memory.ts';
 import { BIG_ENSEMBLE, fillRegistry, nodesOf } from './kit/big-registry.ts';

@@ -1,5 +1,6 @@
 // @module-tag ci
 // @module-tag zookeeper
+
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';

@@ -1,5 +1,6 @@
 // @module-tag nightly
 // @module-tag zookeeper
+
 import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { until } from '../../kit/until.ts';

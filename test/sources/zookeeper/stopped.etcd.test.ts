@@ -1,5 +1,6 @@
 // @module-tag nightly
 // @module-tag zookeeper
+
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
 import { describe, expect, test } from 'vitest';

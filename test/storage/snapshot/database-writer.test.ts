@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { open } from 'node:fs/promises';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';

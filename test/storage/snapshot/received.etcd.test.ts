@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';
 import type { Message } from '../../../src/etcd/wire/types.ts';

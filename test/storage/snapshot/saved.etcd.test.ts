@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import type { Etcd3 } from 'etcd3';

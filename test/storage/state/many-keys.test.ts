@@ -1,4 +1,5 @@
 // @module-tag nightly
+
 import { execFile } from 'node:child_process';
 import { copyFileSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';

@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';

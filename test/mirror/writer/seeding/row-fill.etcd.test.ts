@@ -1,4 +1,5 @@
 // @module-tag ci
+
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { type ByteString, utf8ToByteString } from '../../../../src/base/model/bytes.ts';
 import type { Change, KeyRecord } from '../../../../src/base/model/changes.ts';
