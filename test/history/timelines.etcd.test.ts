@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 
 import { request } from 'node:https';
 import { describe, expect, test } from 'vitest';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 
 import { describe, expect, test } from 'vitest';
 import type { Finding } from '../../../src/base/errors/finding.ts';
