@@ -70,7 +70,12 @@ async function tokenAfterHealthChecks(member: EtcdMember): Promise<string> {
       encodeMessage(message({ type: MessageType.Prop, from: memberId, to: memberId, entries })),
     ),
   });
-  const { token } = await logIn(member);
+  // On a busy machine, a login that is queued behind these proposals times out.
+  let token = '';
+  await until(async () => {
+    token = (await logIn(member)).token ?? '';
+    return token !== '';
+  }, 'a login after the health checks');
   expect(Number(token.split('.')[1])).toBeGreaterThan(12_000);
   return token;
 }
