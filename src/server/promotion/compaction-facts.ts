@@ -3,9 +3,9 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
-import { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
-import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
+import type { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 import { type CompactionFacts, enablesAutoCompaction } from './compaction.ts';
 
 /*
