@@ -74,8 +74,8 @@ export interface StreamListener {
 
 /**
  * The base of EtcdClient. Carries calls to the source or the destination cluster: fails over
- * between endpoints, renews the auth token and enforces deadlines. Apart from token renewal it
- * never retries a request, because only the caller knows whether that is safe. Error codes are
+ * between endpoints, renews the auth token and enforces deadlines. It repeats a request only
+ * if the server has not processed it: after a rejected token or a refused stream. Error codes are
  * written as DEST_*, and `sideCode` turns them into SOURCE_* for a client of the source.
  */
 export class EtcdConnection {

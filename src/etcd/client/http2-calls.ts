@@ -2,7 +2,7 @@ import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { isEndpointFailure } from './grpc-errors.ts';
 import {
-  type GrpcCall,
+  GrpcCall,
   type GrpcListener,
   type GrpcRequest,
   Http2Connection,
@@ -32,6 +32,8 @@ interface PooledConnection {
   readonly streams: Set<GrpcCall>;
   /** The server's SETTINGS_MAX_CONCURRENT_STREAMS. Node.js queues the calls that exceed it. */
   limit: number;
+  /** True once the client has closed or replaced the connection. Its calls are not repeated. */
+  isAbandoned: boolean;
 }
 
 /**
@@ -53,23 +55,28 @@ export class Http2Calls {
 
   /** Makes a unary call. */
   send(endpoint: string, request: UnaryRequest, callback: UnaryCallback<Buffer>): void {
-    const { connection } =
-      this.#poolFor(endpoint).find(({ streams, limit }) => streams.size < Math.max(1, limit)) ??
-      this.#connect();
+    let pooled = this.#forUnary(endpoint);
     const { timeoutMs, isRead } = request;
     let response: Buffer | undefined;
-    const call = connection.call(request, {
+    const call = new GrpcCall(pooled.connection.request(request), request.maxBytes, {
       onMessage: message => {
         response = message;
       },
+      onRefused: () => {
+        if (pooled.isAbandoned) return undefined;
+        pooled = this.#forUnary(endpoint);
+        chunks = pooled.connection.receivedChunks;
+        return pooled.connection.request(request);
+      },
       onEnd: error => {
         clearTimeout(timer);
-        this.#reconnectAfter(error, connection);
+        this.#reconnectAfter(error, pooled);
         callback(error, response);
       },
     });
-    let [callBytes, chunks, extensions] = [0, connection.receivedChunks, 0];
+    let [callBytes, chunks, extensions] = [0, pooled.connection.receivedChunks, 0];
     const timer = setTimeout(() => {
+      const { connection } = pooled;
       const isArriving = call.receivedBytes > callBytes;
       const isQueued = connection.receivedChunks > chunks && extensions < MAX_EXTENSIONS;
       [callBytes, chunks] = [call.receivedBytes, connection.receivedChunks];
@@ -89,46 +96,70 @@ export class Http2Calls {
    * stream may be silent.
    */
   open(endpoint: string, request: GrpcRequest, listener: GrpcListener): GrpcCall {
-    const { connection, streams } =
-      this.#poolFor(endpoint).find(({ streams, limit }) => streams.size < streamCapacity(limit)) ??
-      this.#connect();
-    const call = connection.call(request, {
+    let pooled = this.#forStream(endpoint);
+    const call = new GrpcCall(pooled.connection.request(request), request.maxBytes, {
       onMessage: listener.onMessage,
+      onRefused: () => {
+        if (pooled.isAbandoned) return undefined;
+        pooled.streams.delete(call);
+        pooled = this.#forStream(endpoint);
+        pooled.streams.add(call);
+        return pooled.connection.request(request);
+      },
       onEnd: error => {
-        streams.delete(call);
-        this.#reconnectAfter(error, connection);
+        pooled.streams.delete(call);
+        this.#reconnectAfter(error, pooled);
         listener.onEnd(error);
       },
     });
-    streams.add(call);
+    pooled.streams.add(call);
     return call;
   }
 
   close(): void {
-    for (const { connection } of this.#pool.splice(0)) connection.destroy();
+    for (const { connection } of this.#abandonPool()) connection.destroy();
   }
 
   /** Several members may be behind one address, so a new connection may reach a healthy one. */
-  #reconnectAfter(error: ServiceError | null, used: Http2Connection): void {
+  #reconnectAfter(error: ServiceError | null, used: PooledConnection): void {
     if (error === null || !isEndpointFailure(error)) return;
-    if (this.#pool.some(({ connection }) => connection === used)) this.#reconnect();
+    if (this.#pool.includes(used)) this.#reconnect();
   }
 
   /** Ends the streams, and lets the unary calls in flight finish. */
   #reconnect(): void {
-    for (const { connection, streams } of this.#pool.splice(0)) {
+    for (const { connection, streams } of this.#abandonPool()) {
       for (const call of streams) call.cancel(grpcStatus.CANCELLED, 'the connection was replaced');
       connection.closeGracefully();
     }
   }
 
-  #poolFor(endpoint: string): readonly PooledConnection[] {
+  #abandonPool(): readonly PooledConnection[] {
+    for (const pooled of this.#pool) pooled.isAbandoned = true;
+    return this.#pool.splice(0);
+  }
+
+  #forUnary(endpoint: string): PooledConnection {
+    return this.#pick(endpoint, limit => Math.max(1, limit));
+  }
+
+  #forStream(endpoint: string): PooledConnection {
+    return this.#pick(endpoint, streamCapacity);
+  }
+
+  /**
+   * Returns a connection with fewer streams than `capacity`. One that has received a GOAWAY stays in
+   * the pool until its calls have ended, so that `close` still reaches them.
+   */
+  #pick(endpoint: string, capacity: (limit: number) => number): PooledConnection {
     if (endpoint !== this.#endpoint) this.#reconnect();
     this.#endpoint = endpoint;
-    if (this.#pool.some(({ connection }) => !connection.isUsable)) {
-      this.#pool = this.#pool.filter(({ connection }) => connection.isUsable);
+    if (this.#pool.some(({ connection }) => connection.isClosed)) {
+      this.#pool = this.#pool.filter(({ connection }) => !connection.isClosed);
     }
-    return this.#pool;
+    const hasRoom = ({ connection, streams, limit }: PooledConnection): boolean =>
+      connection.acceptsCalls && streams.size < capacity(limit);
+    return this.#pool.find(hasRoom) ?? this.#connect();
   }
 
   #connect(): PooledConnection {
@@ -139,7 +170,12 @@ export class Http2Calls {
       for (const call of [...pooled.streams].slice(streamCapacity(limit)))
         call.cancel(grpcStatus.CANCELLED, `the server allows only ${limit} streams per connection`);
     });
-    const pooled: PooledConnection = { connection, streams: new Set(), limit: this.#lastLimit };
+    const pooled: PooledConnection = {
+      connection,
+      streams: new Set(),
+      limit: this.#lastLimit,
+      isAbandoned: false,
+    };
     this.#pool.push(pooled);
     return pooled;
   }

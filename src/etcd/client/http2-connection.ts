@@ -29,6 +29,11 @@ export interface GrpcListener {
    * OK.
    */
   readonly onEnd: (error: ServiceError | null) => void;
+  /**
+   * Called at most once, if the server refuses the stream, as it does after a GOAWAY. The server has
+   * not processed such a call, so even a write can be repeated on the stream that this returns.
+   */
+  readonly onRefused?: () => ClientHttp2Stream | undefined;
 }
 
 /** One HTTP/2 connection to a gRPC server. Unlike grpc-js, it exposes partly received messages. */
@@ -64,11 +69,17 @@ export class Http2Connection {
     this.#session = session;
   }
 
-  get isUsable(): boolean {
+  /** False after a GOAWAY, although the calls that the server has accepted continue. */
+  get acceptsCalls(): boolean {
     return !this.#session.closed && !this.#session.destroyed;
   }
 
-  call(request: GrpcRequest, listener: GrpcListener): GrpcCall {
+  get isClosed(): boolean {
+    return this.#session.destroyed;
+  }
+
+  /** Opens the stream for a GrpcCall. */
+  request(request: GrpcRequest): ClientHttp2Stream {
     const stream = this.#session.request({
       ':method': 'POST',
       ':path': request.path,
@@ -79,7 +90,7 @@ export class Http2Connection {
     stream.on('data', () => {
       this.receivedChunks += 1;
     });
-    return new GrpcCall(stream, request.maxBytes, listener);
+    return stream;
   }
 
   /** Closes the connection once the calls in flight have ended. */
@@ -97,11 +108,14 @@ export class Http2Connection {
 
 /** One gRPC call, unary or streaming, on an HTTP/2 stream. */
 export class GrpcCall {
-  readonly #stream: ClientHttp2Stream;
+  #stream: ClientHttp2Stream;
   readonly #listener: GrpcListener;
   readonly #frames: FrameReader;
   /** Node.js can emit the body's first chunks just before the `response` event. */
   readonly #earlyChunks: Buffer[] = [];
+  /** The request messages so far, for as long as the call may have to be repeated. */
+  #repeatable: Uint8Array[] | undefined = [];
+  #isUnary = false;
   #httpStatus: unknown;
   #status: number | undefined;
   #message: string | undefined;
@@ -113,7 +127,12 @@ export class GrpcCall {
     this.#stream = stream;
     this.#listener = listener;
     this.#frames = new FrameReader(maxBytes);
+    this.#listenTo(stream);
+  }
+
+  #listenTo(stream: ClientHttp2Stream): void {
     stream.on('response', headers => {
+      this.#repeatable = undefined;
       this.#httpStatus = headers[':status'];
       this.#readStatus(headers);
       for (const chunk of this.#earlyChunks.splice(0)) this.#read(chunk);
@@ -131,15 +150,20 @@ export class GrpcCall {
     stream.once('end', () => {
       if (!stream.writableEnded) stream.close();
     });
-    stream.once('close', () => this.#closed());
+    stream.once('close', () => {
+      if (!this.#repeatIfRefused()) this.#closed();
+    });
   }
 
   /** Sends the only request message of a unary call. */
   send(message: Uint8Array): void {
+    this.#isUnary = true;
+    this.#repeatable?.push(message);
     this.#stream.end(frame(message));
   }
 
   write(message: Uint8Array): void {
+    this.#repeatable?.push(message);
     if (this.#stream.writable) this.#stream.write(frame(message));
   }
 
@@ -176,6 +200,24 @@ export class GrpcCall {
       const code = isTooLarge ? grpcStatus.RESOURCE_EXHAUSTED : grpcStatus.INTERNAL;
       this.cancel(code, errorText(error));
     }
+  }
+
+  #repeatIfRefused(): boolean {
+    const messages = this.#repeatable;
+    const isRefused = this.#stream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
+    if (!isRefused || this.#hasEnded || messages === undefined) return false;
+    const stream = this.#listener.onRefused?.();
+    if (stream === undefined) return false;
+    this.#listenTo(stream);
+    if (this.#stream.isPaused()) stream.pause();
+    this.#stream = stream;
+    this.#repeatable = undefined;
+    this.#message = undefined;
+    for (const message of messages) {
+      if (this.#isUnary) this.send(message);
+      else this.write(message);
+    }
+    return true;
   }
 
   #closed(): void {
