@@ -3,6 +3,7 @@ import type { Socket } from 'node:net';
 import { errorText } from '../base/errors/errors.ts';
 import { pathOf } from '../base/http/requests.ts';
 import type { Logger } from '../base/logger.ts';
+import { remoteAddressOf } from '../base/net/addresses.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { hasPeerCertificate } from './allowed-peers.ts';
@@ -182,7 +183,7 @@ export class Routes {
     const { message, bytes } = await this.#messages.receiveHead(request);
     this.#acknowledge(bytes, response);
     stats.refusedRequests += 1;
-    if (isPeer(message.from)) terms.recordUntrusted(message, request.socket.remoteAddress ?? '');
+    if (isPeer(message.from)) terms.recordUntrusted(message, remoteAddressOf(request.socket) ?? '');
   }
 
   #acknowledge(bytes: number, response: ServerResponse): void {

@@ -8,6 +8,8 @@ import type { Connections } from '../base/http/connections.ts';
 import { SERVER_OPTIONS } from '../base/http/limits.ts';
 import { type RequestHandler, serveRequests } from '../base/http/requests.ts';
 import type { Logger } from '../base/logger.ts';
+import { remoteAddressOf } from '../base/net/addresses.ts';
+import { listenOnUrl } from '../base/net/listen.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { alertOf, isAlert } from '../base/tls/tls-probe.ts';
 import { type AllowedPeers, commonNameOf, isAllowedPeer } from './allowed-peers.ts';
@@ -98,14 +100,13 @@ export class PeerServer {
       this.#logger.debug({ reason: errorText(error) }, 'malformed request on the peer port');
       socket.destroy();
     });
-    const host = url.hostname.replace(/^\[|\]$/g, '');
-    const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
-    await new Promise<void>((resolve, reject) => {
-      server.once('error', error => {
-        const text = `${url.href}: ${errorText(error)}`;
-        reject(new SyncerError('LISTEN_FAILED', text, {}, { cause: error }));
-      });
-      server.listen(port, host, resolve);
+    await listenOnUrl(server, url).catch(error => {
+      throw new SyncerError(
+        'LISTEN_FAILED',
+        `${url.href}: ${errorText(error)}`,
+        {},
+        { cause: error },
+      );
     });
     server.on('error', error =>
       this.#logger.error({ code: 'LISTEN_FAILED', error }, 'error on the peer port'),
@@ -152,7 +153,8 @@ export class PeerServer {
   }
 
   #onTlsError(error: Error, socket: TLSSocket): void {
-    const { authorizationError, remoteAddress } = socket;
+    const { authorizationError } = socket;
+    const remoteAddress = remoteAddressOf(socket);
     if ((authorizationError || isAlert(error)) && this.#interceptor?.onRejectedHandshake()) {
       socket.destroy();
       return;
@@ -175,7 +177,7 @@ export class PeerServer {
     const name = certificate === undefined ? '' : commonNameOf(certificate);
     this.#reportRefused(
       `the certificate of ${name} does not match the allowed names`,
-      socket.remoteAddress,
+      remoteAddressOf(socket),
     );
     socket.destroy();
   }

@@ -1,5 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
 import { lookup } from 'node:dns/promises';
+import { stripIpv4Mapping } from '../net/addresses.ts';
 import { subjectOf } from './tls-files.ts';
 import { isValidForHost, parseAltNames } from './tls-names.ts';
 
@@ -64,9 +65,4 @@ export async function isValidForClientAddress(
       result.status === 'fulfilled' &&
       result.value.some(each => stripIpv4Mapping(each.address) === stripIpv4Mapping(address)),
   );
-}
-
-/** Strips the ::ffff: prefix that a dual-stack socket puts before an IPv4 address. */
-function stripIpv4Mapping(address: string): string {
-  return address.replace(/^::ffff:(?=\d+\.)/i, '');
 }

@@ -8,7 +8,7 @@ export const HTTP_OPTIONS = {
     schema: listenAddress,
     default: '127.0.0.1:9380',
     placeholder: '<host:port>',
-    help: 'address to listen on for health checks, metrics, status and admin requests',
+    help: 'address to listen on for health checks, metrics, status and admin requests; 0.0.0.0 includes IPv6',
     commands: COMMANDS_USING.httpServer,
     appliesTo: APPLIES.always,
   },

@@ -8,7 +8,7 @@ export const LEARNER_OPTIONS = {
     schema: list(peerUrl),
     default: ['http://127.0.0.1:2390'],
     placeholder: '<urls>',
-    help: "URLs to listen on for peer traffic from the source's members",
+    help: "URLs to listen on for peer traffic from the source's members; 0.0.0.0 includes IPv6",
     commands: COMMANDS_USING.learner,
     appliesTo: APPLIES.learner,
   },

@@ -2,6 +2,8 @@ import { createServer, type Server } from 'node:net';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, systemCode } from '../../base/errors/errors.ts';
 import { type Finding, ok, unknown, warning } from '../../base/errors/finding.ts';
+import { remoteAddressOf } from '../../base/net/addresses.ts';
+import { listenOnUrl } from '../../base/net/listen.ts';
 import { Condition } from '../../base/util/condition.ts';
 
 /** The default check name, and the code to report if no member connects. */
@@ -52,13 +54,10 @@ export async function checkInbound(
 
 async function listen(url: URL, onDialed: (address: string) => void): Promise<Server> {
   const server = createServer(socket => {
-    if (socket.remoteAddress !== undefined) onDialed(socket.remoteAddress);
+    const address = remoteAddressOf(socket);
+    if (address !== undefined) onDialed(address);
     socket.destroy();
   });
-  const port = Number(url.port || (url.protocol === 'https:' ? 443 : 80));
-  await new Promise<void>((resolve, reject) => {
-    server.once('error', reject);
-    server.listen(port, url.hostname.replace(/^\[|\]$/g, ''), resolve);
-  });
+  await listenOnUrl(server, url);
   return server;
 }

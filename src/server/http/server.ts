@@ -8,6 +8,8 @@ import { SERVER_OPTIONS } from '../../base/http/limits.ts';
 import { RequestError, replyError } from '../../base/http/reply.ts';
 import { pathOf, serveRequests } from '../../base/http/requests.ts';
 import type { Logger } from '../../base/logger.ts';
+import { remoteAddressOf } from '../../base/net/addresses.ts';
+import { listenOn } from '../../base/net/listen.ts';
 import { type TlsErrorHandler, TlsSource } from '../../base/tls/tls.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
@@ -102,19 +104,14 @@ export class HttpServer {
     await closed;
   }
 
-  #open(server: Server, port: number, host: string): Promise<void> {
-    return new Promise<void>((resolve, reject) => {
-      server.once('error', error => {
-        const text = `${this.#options.listen}: ${errorText(error)}`;
-        reject(new SyncerError('HTTP_LISTEN', text, {}, { cause: error }));
-      });
-      server.listen(port, host, () => {
-        server.on('error', error =>
-          this.#logger.error({ code: 'HTTP_LISTEN', error }, 'HTTP server error'),
-        );
-        resolve();
-      });
+  async #open(server: Server, port: number, host: string): Promise<void> {
+    await listenOn(server, host, port).catch(error => {
+      const text = `${this.#options.listen}: ${errorText(error)}`;
+      throw new SyncerError('HTTP_LISTEN', text, {}, { cause: error });
     });
+    server.on('error', error =>
+      this.#logger.error({ code: 'HTTP_LISTEN', error }, 'HTTP server error'),
+    );
   }
 
   #createHttpsServer(): Server {
@@ -175,7 +172,7 @@ export class HttpServer {
   }
 
   #logRejection(request: IncomingMessage, { code, message }: SyncerError): void {
-    const address = request.socket.remoteAddress;
+    const address = remoteAddressOf(request.socket);
     const fields = { code, address, path: pathOf(request), reason: message };
     const text = 'rejected an admin request on the HTTP port';
     if (this.#refusals.shouldWarn(`${address} ${code}`)) this.#logger.warn(fields, text);

@@ -4,6 +4,7 @@ import { chmod, mkdir, rm, stat } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
+import { remoteAddressOf } from '../../../base/net/addresses.ts';
 import { diskSpaceShortage } from '../../../base/util/files.ts';
 import { withTimeout } from '../../../base/util/pause.ts';
 import {
@@ -141,7 +142,7 @@ export class LogFeed {
     };
     this.#connections.add(connection);
     logger.info(
-      { index: from, address: request.socket.remoteAddress },
+      { index: from, address: remoteAddressOf(request.socket) },
       'passive instance connected',
     );
     try {
