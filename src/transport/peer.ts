@@ -1,16 +1,12 @@
 import type { ServerResponse } from 'node:http';
-import { errorText } from '../base/errors/errors.ts';
-import { encodeMessage } from '../etcd/wire/raft-message.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { AckLossDetector } from './ack-loss-detector.ts';
-import { formatId, peerErrorCode, peerHeaders, peerUrl } from './peer-http.ts';
+import { formatId } from './peer-http.ts';
+import { Poster } from './poster.ts';
 import { ServedStream } from './served-stream.ts';
 import type { StreamReaderOptions } from './stream-reader.ts';
 import { StreamReader } from './stream-reader.ts';
 import type { PeerMember, PeerStatus, StreamKind } from './types.ts';
-
-/** Maximum number of messages queued for POST, as in rafthttp. Raft tolerates dropped messages. */
-const MAX_QUEUED = 64;
 
 interface PeerOptions
   extends Omit<StreamReaderOptions, 'kind' | 'onRemoved' | 'onTimeout' | 'onOpened' | 'onLost'> {
@@ -23,23 +19,21 @@ interface PeerOptions
 /**
  * The learner's connection to one member of the source. In rafthttp, the side that dials a stream
  * reads from it. So messages arrive on two streams dialed to the member (`StreamReader`), and leave
- * on the streams that the member dials (`ServedStream`), with POST as a fallback.
+ * on the streams that the member dials (`ServedStream`), with POST as a fallback (`Poster`).
  */
 export class Peer {
   readonly member: PeerMember;
   readonly #options: PeerOptions;
   readonly #readers: Record<StreamKind, StreamReader>;
   readonly #served: Partial<Record<StreamKind, ServedStream>> = {};
-  readonly #queue: Message[] = [];
+  readonly #poster: Poster;
   readonly #acks = new AckLossDetector();
-  #posting = false;
   #stopped = false;
-  #urlIndex = 0;
-  #lastRejection: string | undefined;
 
   constructor(options: PeerOptions) {
     this.#options = options;
     this.member = options.member;
+    this.#poster = new Poster(options);
     this.#readers = {
       msgapp: this.#createReader('msgapp'),
       message: this.#createReader('message'),
@@ -54,7 +48,7 @@ export class Peer {
 
   stop(): void {
     this.#stopped = true;
-    this.#queue.length = 0;
+    this.#poster.clear();
     this.#readers.msgapp.stop();
     this.#readers.message.stop();
     this.#closeServedStreams();
@@ -67,9 +61,8 @@ export class Peer {
       if (this.#served[kind] === closed) delete this.#served[kind];
     });
     older?.destroy();
-    // POSTs go out one at a time, so the queue would arrive late, and after newer messages.
-    const stream = this.#served.message;
-    while (this.#queue[0] !== undefined && stream?.send(this.#queue[0])) this.#queue.shift();
+    // By POST, the waiting messages would arrive late, and after newer ones.
+    if (kind === 'message') for (const message of this.#poster.clear()) this.#transmit(message);
   }
 
   /**
@@ -83,18 +76,12 @@ export class Peer {
     const nowMs = performance.now();
     if (isReceivingSnapshot()) this.#acks.markDataArriving(nowMs);
     if (this.#acks.sent(message, nowMs)) this.#onResponsesLost();
-    if (this.#served.message?.send(message) === true) return;
-    if (this.#queue.length >= MAX_QUEUED) {
-      this.#queue.shift();
-      stats.droppedMessages += 1;
-    }
-    this.#queue.push(message);
-    if (!this.#posting) void this.#postQueue();
+    this.#transmit(message);
   }
 
-  /** True while the buffer that `send` would use is at most half full. */
+  /** True while a further proposal would neither wait long nor displace another message. */
   get hasRoom(): boolean {
-    return this.#served.message?.hasRoom ?? this.#queue.length < MAX_QUEUED / 2;
+    return this.#served.message?.hasRoom ?? this.#poster.hasRoom;
   }
 
   /** Handles a message from this member, received by stream or POST. */
@@ -118,56 +105,8 @@ export class Peer {
     };
   }
 
-  async #postQueue(): Promise<void> {
-    this.#posting = true;
-    try {
-      for (
-        let message = this.#queue.shift();
-        message !== undefined;
-        message = this.#queue.shift()
-      ) {
-        await this.#post(message);
-      }
-    } finally {
-      this.#posting = false;
-    }
-  }
-
-  async #post(message: Message): Promise<void> {
-    const { http, identity, version, stats, logger } = this.#options;
-    const base = this.member.peerUrls[this.#urlIndex % this.member.peerUrls.length] ?? '';
-    try {
-      const headers = peerHeaders(identity, version());
-      const { status, body } = await http.post(
-        peerUrl(base, '/raft'),
-        headers,
-        encodeMessage(message),
-      );
-      if (status === 204) this.#lastRejection = undefined;
-      else this.#onPostRejected(status, body.toString('utf8'));
-    } catch (error) {
-      stats.droppedMessages += 1;
-      this.#urlIndex += 1;
-      if (!this.#stopped)
-        logger.debug(
-          { peer: base, reason: errorText(error) },
-          'could not send a message to a member',
-        );
-    }
-  }
-
-  /** Logs only the first of consecutive identical rejections. */
-  #onPostRejected(status: number, body: string): void {
-    const { stats, logger } = this.#options;
-    stats.droppedMessages += 1;
-    this.#urlIndex += 1;
-    const reason = `status ${status}: ${body.trim().slice(0, 200)}`;
-    if (this.#stopped || reason === this.#lastRejection) return;
-    this.#lastRejection = reason;
-    logger.warn(
-      { code: peerErrorCode(status, body), peer: formatId(this.member.id), reason },
-      'a member rejected a message',
-    );
+  #transmit(message: Message): void {
+    if (this.#served.message?.send(message) !== true) this.#poster.send(message);
   }
 
   #createReader(kind: StreamKind): StreamReader {

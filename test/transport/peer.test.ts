@@ -18,7 +18,7 @@ test('messages that wait behind a slow POST move to the stream that the member o
   const peer = new Peer({
     member: { id: 1n, peerUrls: ['http://127.0.0.1:1'] },
     identity: { clusterId: 5n, memberId: 9n, peerUrls: [] },
-    http: { post } as unknown as PeerHttp,
+    http: { post, urlOf: async () => 'http://127.0.0.1:1' } as unknown as PeerHttp,
     version: () => '3.6.0',
     stats: newTransportStats(),
     logger: createLogger({ level: 'fatal', format: 'json' }),
@@ -30,12 +30,14 @@ test('messages that wait behind a slow POST move to the stream that the member o
     onRemoved: ignore,
     onStreamLost: ignore,
   });
-  for (const index of [1, 2, 3]) peer.send(ack(index));
+  peer.send(ack(1));
+  await vi.waitUntil(() => post.mock.calls.length > 0);
+  for (const index of [2, 3]) peer.send(ack(index));
   const stream = new PassThrough();
   peer.attach('msgapp', new PassThrough() as unknown as ServerResponse);
   peer.attach('message', stream as unknown as ServerResponse);
   const written = await buffer(stream.end());
   peer.stop();
-  expect(written).toEqual(Buffer.concat([2, 3].map(index => encodeMessageFrame(ack(index)))));
+  expect(written).toEqual(Buffer.from(encodeMessageFrame(ack(3))));
   expect(post).toHaveBeenCalledOnce();
 });

@@ -1,9 +1,9 @@
 import type { ServerResponse } from 'node:http';
 import { errorText } from '../../base/errors/errors.ts';
-import { listsNoMembers } from '../../transport/discovery.ts';
 import type { Logger } from '../../base/logger.ts';
 import { encodeAppendFrame } from '../../etcd/wire/append-frame.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
+import { listsNoMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { ServedStream } from '../../transport/served-stream.ts';
 import { StreamReader } from '../../transport/stream-reader.ts';
@@ -13,7 +13,7 @@ import type {
   TransportIdentity,
   TransportStats,
 } from '../../transport/types.ts';
-import { Poster } from './poster.ts';
+import { LeaderPoster } from './leader-poster.ts';
 
 /**
  * How long the streams must be unchanged before messages are posted. A member that can dial has done
@@ -59,7 +59,7 @@ export interface MemberLinkOptions {
  */
 export class MemberLink {
   readonly #options: MemberLinkOptions;
-  readonly #poster: Poster;
+  readonly #poster: LeaderPoster;
   readonly #served: Partial<Record<StreamKind, ServedStream>> = {};
   #reader: StreamReader;
   /** When any stream last opened or closed. */
@@ -75,7 +75,7 @@ export class MemberLink {
   constructor(options: MemberLinkOptions) {
     this.#options = options;
     this.#reader = this.#createReader();
-    this.#poster = new Poster(options, () => {
+    this.#poster = new LeaderPoster(options, () => {
       if (this.#isPosting) options.onConnected();
     });
   }

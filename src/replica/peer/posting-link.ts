@@ -1,20 +1,20 @@
 import type { Message } from '../../etcd/wire/types.ts';
 import { StreamReader } from '../../transport/stream-reader.ts';
+import { LeaderPoster } from './leader-poster.ts';
 import type { MemberLinkOptions } from './member-link.ts';
-import { Poster } from './poster.ts';
 
 /**
  * Replaces `MemberLink` for a virtual member at whose address this process does not listen. It
- * dials a stream to receive, and posts its messages one at a time. That is slow, but enough to
- * finish a promotion as the virtual member of a dead instance.
+ * dials a stream to receive, and posts its messages. It serves to finish a promotion as the virtual
+ * member of a dead instance.
  */
 export class PostingLink {
   readonly #reader: StreamReader;
-  readonly #poster: Poster;
+  readonly #poster: LeaderPoster;
 
   constructor(options: MemberLinkOptions) {
     const ignore = (): void => undefined;
-    this.#poster = new Poster(options, () => {
+    this.#poster = new LeaderPoster(options, () => {
       if (this.isConnected) options.onConnected();
     });
     this.#reader = new StreamReader({
