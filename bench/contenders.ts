@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type EtcdCluster, EtcdMember } from '../test/kit/cluster.ts';
+import { type EtcdCluster, EtcdMember, onLoopback } from '../test/kit/cluster.ts';
 import type { FaultLink } from '../test/kit/fault-link.ts';
 import { freePort } from '../test/kit/ports.ts';
 import { ReplicaPair } from '../test/kit/replica-pair.ts';
@@ -191,7 +191,7 @@ async function startLearners(
     await addLearner(source, advertised);
     cluster.push(`${name}=${advertised}`);
     learners.push(
-      new EtcdMember(name, source.programs.etcd, dir, client, peer, [
+      new EtcdMember(name, source.programs.etcd, dir, onLoopback(client, peer), [
         `--initial-advertise-peer-urls=${advertised}`,
         '--initial-cluster-state=existing',
         LARGE_QUOTA,

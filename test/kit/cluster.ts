@@ -9,7 +9,7 @@ import { promisify } from 'node:util';
 import { killOnExit } from './at-end.ts';
 import { ARCH_ENV } from './binaries-types.ts';
 import { monitorForCrash, throwIfCrashed } from './crashes.ts';
-import { freePort } from './ports.ts';
+import { advertisedUrls, LOOPBACK, type Machine, type Port } from './machine.ts';
 
 const run = promisify(execFile);
 /** A member with ten million keys takes more than half a minute to build its index. */
@@ -48,13 +48,39 @@ export function cleanEnvironment(): NodeJS.ProcessEnv {
   return { ...Object.fromEntries(kept), ...ARCH_ENV, ETCDCTL_API: '3' };
 }
 
-/** One etcd server process on loopback. */
+/** A member's machine, and its ports there. */
+export interface Placement {
+  readonly machine: Machine;
+  readonly client: Port;
+  readonly peer: Port;
+}
+
+export async function placeMember(machine: Machine = LOOPBACK): Promise<Placement> {
+  return { machine, client: await machine.openPort(2379), peer: await machine.openPort(2380) };
+}
+
+/** For a member whose ports were chosen beforehand. */
+export function onLoopback(client: number, peer: number): Placement {
+  const port = (own: number): Port => ({ own, local: own });
+  return { machine: LOOPBACK, client: port(client), peer: port(peer) };
+}
+
+function schemeOf(tlsFlags: readonly string[] | undefined): string {
+  return tlsFlags === undefined ? 'http' : 'https';
+}
+
+/** One etcd server process. */
 export class EtcdMember {
   readonly name: string;
+  readonly machine: Machine;
+  /** Where the test reaches the member. */
   readonly clientUrl: string;
   readonly peerUrl: string;
-  /** The URL that peers dial, which may be a proxy in front of `peerUrl`. */
+  /** What other machines dial. Each has one URL for every advertised path, separated by commas. */
+  readonly advertisedClientUrl: string;
+  /** May be a proxy in front of `peerUrl`. */
   readonly advertisedPeerUrl: string;
+  readonly #listenFlags: readonly string[];
   readonly #args: readonly string[];
   readonly #dir: string;
   #program: string;
@@ -65,16 +91,23 @@ export class EtcdMember {
     name: string,
     program: string,
     dir: string,
-    clientPort: number,
-    peerPort: number,
+    { machine, client, peer }: Placement,
     args: readonly string[],
     tls: ClusterTls = {},
     advertisedPeerUrl?: string,
   ) {
     this.name = name;
-    this.clientUrl = `${tls.client === undefined ? 'http' : 'https'}://127.0.0.1:${clientPort}`;
-    this.peerUrl = `${tls.peer === undefined ? 'http' : 'https'}://127.0.0.1:${peerPort}`;
-    this.advertisedPeerUrl = advertisedPeerUrl ?? this.peerUrl;
+    this.machine = machine;
+    const [clientScheme, peerScheme] = [schemeOf(tls.client), schemeOf(tls.peer)];
+    this.clientUrl = `${clientScheme}://127.0.0.1:${client.local}`;
+    this.peerUrl = `${peerScheme}://127.0.0.1:${peer.local}`;
+    this.advertisedClientUrl = advertisedUrls(machine, clientScheme, client.own).join();
+    this.advertisedPeerUrl =
+      advertisedPeerUrl ?? advertisedUrls(machine, peerScheme, peer.own).join();
+    this.#listenFlags = [
+      `--listen-client-urls=${clientScheme}://${machine.listenAddress}:${client.own}`,
+      `--listen-peer-urls=${peerScheme}://${machine.listenAddress}:${peer.own}`,
+    ];
     this.#dir = dir;
     this.#program = program;
     this.#args = args;
@@ -104,14 +137,15 @@ export class EtcdMember {
   /** @param extraArgs flags for this run only */
   start(extraArgs: readonly string[] = []): void {
     const log = openSync(join(this.#dir, `${this.name}.log`), 'a', 0o600);
+    const [program = '', ...rest] = [...this.machine.launcher, this.#program];
     const child = spawn(
-      this.#program,
+      program,
       [
+        ...rest,
         `--name=${this.name}`,
         `--data-dir=${join(this.#dir, this.name)}`,
-        `--listen-client-urls=${this.clientUrl}`,
-        `--advertise-client-urls=${this.clientUrl}`,
-        `--listen-peer-urls=${this.peerUrl}`,
+        ...this.#listenFlags,
+        `--advertise-client-urls=${this.advertisedClientUrl}`,
         `--initial-advertise-peer-urls=${this.advertisedPeerUrl}`,
         ...this.#args,
         ...extraArgs,
@@ -175,6 +209,8 @@ export interface ClusterTls {
 export interface ClusterOptions {
   readonly programs: EtcdPrograms;
   readonly size?: number;
+  /** One for each member; overrides `size`. By default, all members run on loopback. */
+  readonly machines?: readonly Machine[];
   readonly flags?: readonly string[];
   readonly tls?: ClusterTls;
   /** Flags for every etcdctl call, such as certificates or a user. */
@@ -211,26 +247,26 @@ export class EtcdCluster {
   static async start(options: ClusterOptions): Promise<EtcdCluster> {
     const { programs, size = 1, flags = [], tls = {}, ctlFlags = [] } = options;
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-test-'));
-    const ports: [number, number][] = [];
-    for (let i = 0; i < size; i += 1) ports.push([await freePort(), await freePort()]);
-    const scheme = tls.peer === undefined ? 'http' : 'https';
+    const { machines = Array.from({ length: size }, () => LOOPBACK) } = options;
+    const placements: Placement[] = [];
+    for (const machine of machines) placements.push(await placeMember(machine));
     const advertised: string[] = [];
-    for (const [, peer] of ports) {
-      const url = `${scheme}://127.0.0.1:${peer}`;
+    for (const { machine, peer } of placements) {
+      const url = advertisedUrls(machine, schemeOf(tls.peer), peer.own).join();
       advertised.push((await options.advertisePeer?.(url)) ?? url);
     }
-    const initial = advertised.map((url, i) => `m${i}=${url}`).join(',');
+    const initial = advertised.flatMap((urls, i) => urls.split(',').map(url => `m${i}=${url}`));
     const args = [
-      `--initial-cluster=${initial}`,
+      `--initial-cluster=${initial.join()}`,
       `--initial-cluster-token=${dir}`,
       ...testOnlyFlags(programs),
       ...flags,
       ...(tls.client ?? []),
       ...(tls.peer ?? []),
     ];
-    const members = ports.map(
-      ([client, peer], i) =>
-        new EtcdMember(`m${i}`, programs.etcd, dir, client, peer, args, tls, advertised[i]),
+    const members = placements.map(
+      (placement, i) =>
+        new EtcdMember(`m${i}`, programs.etcd, dir, placement, args, tls, advertised[i]),
     );
     const cluster = new EtcdCluster(programs, dir, members, ctlFlags);
     try {

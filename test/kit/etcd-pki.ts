@@ -36,7 +36,7 @@ export async function createEtcdPki(folder: CertificateFolder, site: string): Pr
 }
 
 /** etcd's flags for one port, such as `--peer-cert-file` for the prefix `peer-`. etcd-syncer's peer flags match. */
-function tlsFlags(prefix: string, { ca, cert, key }: Identity): string[] {
+export function tlsFlags(prefix: string, { ca, cert, key }: Identity): string[] {
   return [
     `--${prefix}trusted-ca-file=${ca}`,
     `--${prefix}cert-file=${cert}`,
@@ -49,7 +49,7 @@ export function clientFlags(prefix: string, { ca, cert, key }: Identity): string
   return [`--${prefix}cacert=${ca}`, `--${prefix}cert=${cert}`, `--${prefix}key=${key}`];
 }
 
-export function memberTls({ server, peer }: EtcdPki): ClusterTls {
+export function memberTls({ server, peer }: Pick<EtcdPki, 'server' | 'peer'>): ClusterTls {
   return {
     client: ['--client-cert-auth', ...tlsFlags('', server)],
     peer: ['--peer-client-cert-auth', ...tlsFlags('peer-', peer)],

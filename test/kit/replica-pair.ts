@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { EtcdBinaries } from './binaries-types.ts';
-import { type ClusterTls, EtcdCluster, EtcdMember } from './cluster.ts';
+import { type ClusterTls, EtcdCluster, EtcdMember, onLoopback } from './cluster.ts';
 import { freePort, freePortRange } from './ports.ts';
 import { Syncer, type SyncerOptions } from './syncer.ts';
 import { until } from './until.ts';
@@ -114,7 +114,14 @@ export class ReplicaPair {
       const all = initial.map((member, i) => (i === replaced ? `${name}=${url}` : member));
       const listed = `--initial-cluster=${(options.isAdopted ? all.slice(0, size) : all).join(',')}`;
       const { etcd } = standbyPrograms;
-      return new EtcdMember(name, etcd, dir, await freePort(), port, [listed, ...args], standbyTls);
+      return new EtcdMember(
+        name,
+        etcd,
+        dir,
+        onLoopback(await freePort(), port),
+        [listed, ...args],
+        standbyTls,
+      );
     };
     const members: EtcdMember[] = [];
     for (const [i, url] of urls.slice(0, size).entries()) {

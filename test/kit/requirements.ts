@@ -3,6 +3,7 @@ import type { TestTagDefinition } from 'vitest/config';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
 import { findChromium } from './browser.ts';
 import { findProgram } from './find-program.ts';
+import { canCreateSites, SITES_REQUIREMENT } from './sites/supported.ts';
 import { SmallDisk } from './small-disk.ts';
 
 /**
@@ -27,6 +28,7 @@ export function requirements(): readonly TestTagDefinition[] {
     unless(hasSystemdAnalyze(), 'systemd-analyze', 'systemd-analyze 250 or newer'),
     unless(whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined, 'zookeeper', 'a JDK and Maven'),
     unless(SmallDisk.unavailableReason() === undefined, 'tmpfs', 'permission to mount a tmpfs'),
+    unless(canCreateSites(), 'sites', SITES_REQUIREMENT),
     unless(
       Boolean(process.env.RELEASED_PROGRAM),
       'previous-release',

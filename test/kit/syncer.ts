@@ -6,14 +6,16 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Status } from '../../src/server/status/status.ts';
 import { killOnExit } from './at-end.ts';
+import { advertisedUrls, LOOPBACK, type Machine } from './machine.ts';
 import { mainFile } from './main-file.ts';
-import { freePort } from './ports.ts';
 import { pollMs } from './until.ts';
 
 /** The program's entry point, for scripts that run other commands alongside a Syncer. */
 export const MAIN = mainFile();
 
 export interface SyncerOptions {
+  /** Defaults to loopback. */
+  readonly machine?: Machine;
   /** The peer port's scheme; defaults to http. */
   readonly scheme?: 'http' | 'https';
   /** Added to the test's environment. */
@@ -35,14 +37,38 @@ export interface SyncerOptions {
   readonly main?: string;
 }
 
+interface Addresses {
+  /** The advertised peer URLs, separated by commas. */
+  readonly peerUrl: string;
+  readonly peerListenUrl: string;
+  /** Where the test reaches the HTTP server. */
+  readonly http: string;
+  readonly httpListen: string;
+}
+
+async function addressesFor(options: SyncerOptions): Promise<Addresses> {
+  const { machine = LOOPBACK, scheme = 'http', peerUrl, httpAddress } = options;
+  const [peer, http] = [await machine.openPort(2390), await machine.openPort(9380)];
+  return {
+    peerUrl: peerUrl ?? advertisedUrls(machine, scheme, peer.own).join(),
+    peerListenUrl: peerUrl ?? `${scheme}://${machine.listenAddress}:${peer.own}`,
+    http: httpAddress ?? `127.0.0.1:${http.local}`,
+    httpListen: httpAddress ?? `${machine.listenAddress}:${http.own}`,
+  };
+}
+
 /**
  * A restartable `etcd-syncer run` process. Its ports and data directory stay the same across
  * restarts.
  */
 export class Syncer {
   readonly peerUrl: string;
+  /** The flags for the learner's port. */
+  readonly peerFlags: readonly string[];
   readonly dataDir: string;
+  readonly machine: Machine;
   readonly #http: string;
+  readonly #httpListen: string;
   readonly #args: readonly string[];
   readonly #options: SyncerOptions;
   readonly #log = new EventEmitter();
@@ -52,14 +78,19 @@ export class Syncer {
   output = '';
 
   private constructor(
-    peerUrl: string,
-    http: string,
+    { peerUrl, peerListenUrl, http, httpListen }: Addresses,
     dataDir: string,
     args: readonly string[],
     options: SyncerOptions,
   ) {
     this.peerUrl = peerUrl;
+    this.peerFlags = [
+      `--listen-peer-urls=${peerListenUrl}`,
+      ...(peerUrl === peerListenUrl ? [] : [`--initial-advertise-peer-urls=${peerUrl}`]),
+    ];
+    this.machine = options.machine ?? LOOPBACK;
     this.#http = http;
+    this.#httpListen = httpListen;
     this.dataDir = dataDir;
     this.#args = args;
     this.#options = options;
@@ -67,26 +98,24 @@ export class Syncer {
 
   /** @param args flags other than those for the ports and the data directory */
   static async create(args: readonly string[], options: SyncerOptions = {}): Promise<Syncer> {
-    const peerUrl =
-      options.peerUrl ?? `${options.scheme ?? 'http'}://127.0.0.1:${await freePort()}`;
-    const http = options.httpAddress ?? `127.0.0.1:${await freePort()}`;
+    const addresses = await addressesFor(options);
     const dataDir = options.dataDir ?? mkdtempSync(join(tmpdir(), 'etcd-syncer-data-'));
-    return new Syncer(peerUrl, http, dataDir, args, options);
+    return new Syncer(addresses, dataDir, args, options);
   }
 
   /** @param extraArgs flags for this run only, which override flags of the same name */
   start(extraArgs: readonly string[] = []): void {
     const replaced = new Set(extraArgs.map(flagName));
     const { launcher = [], env = {}, node = process.execPath, main = mainFile() } = this.#options;
-    const [program = '', ...rest] = [...launcher, node];
+    const [program = '', ...rest] = [...this.machine.launcher, ...launcher, node];
     const child = spawn(
       program,
       [
         ...rest,
         main,
         'run',
-        `--listen-peer-urls=${this.peerUrl}`,
-        `--http-listen=${this.#http}`,
+        ...this.peerFlags.filter(flag => !replaced.has(flagName(flag))),
+        `--http-listen=${this.#httpListen}`,
         `--data-dir=${this.dataDir}`,
         ...this.#args.filter(arg => !replaced.has(flagName(arg))),
         ...extraArgs,

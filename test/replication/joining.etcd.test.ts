@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { availableReleases } from '../kit/binaries.ts';
-import { EtcdMember } from '../kit/cluster.ts';
+import { EtcdMember, onLoopback } from '../kit/cluster.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
 import { until } from '../kit/until.ts';
@@ -27,7 +27,7 @@ test('a new member that starts at once can join, although it asks the learner fi
   const printed = await source.etcdctl(['member', 'add', 'm1', `--peer-urls=${url}`]);
   const cluster = /ETCD_INITIAL_CLUSTER="(.*)"/.exec(printed)?.[1] ?? '';
   const args = [`--initial-cluster=${cluster}`, '--initial-cluster-state=existing'];
-  const member = new EtcdMember('m1', release.etcd, dir, client, peer, args);
+  const member = new EtcdMember('m1', release.etcd, dir, onLoopback(client, peer), args);
   try {
     member.start();
     await until(

@@ -16,6 +16,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { killOnExit } from '../kit/at-end.ts';
 import { binariesFor } from '../kit/binaries.ts';
+import { onLoopback } from '../kit/cluster.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { Syncer } from '../kit/syncer.ts';
@@ -115,7 +116,7 @@ export class Sample implements AsyncDisposable {
       const port = manifest.firstPort + PORTS[name];
       const members = [`${name}=${this.#url(PORTS[name] + 1)}`, ...others];
       const flags = [`--initial-cluster=${members.join(',')}`, '--unsafe-no-fsync'];
-      return new SampleServer(name, etcd, dir, port, port + 1, flags);
+      return new SampleServer(name, etcd, dir, onLoopback(port, port + 1), flags);
     };
     const virtualMembers = this.#twoUrls(PORTS.virtualMembers).map((url, i) => `syncer${i}=${url}`);
     this.source = server('source', []);

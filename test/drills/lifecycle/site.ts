@@ -1,5 +1,5 @@
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
-import { EtcdMember } from '../../kit/cluster.ts';
+import { EtcdMember, onLoopback } from '../../kit/cluster.ts';
 import { type ListedMember, membersListedBy } from '../../kit/peer-port.ts';
 import { freePort } from '../../kit/ports.ts';
 import { Member } from './member.ts';
@@ -64,7 +64,15 @@ export class Site implements AsyncDisposable {
       `--${line === '3.5' ? 'experimental-' : ''}snapshot-catchup-entries=${RETAINED_ENTRIES}`,
     ];
     const name = `${this.name}${this.#created.length}`;
-    const server = new EtcdMember(name, etcd, this.#dir, client, peer, flags, {}, advertised.peer);
+    const server = new EtcdMember(
+      name,
+      etcd,
+      this.#dir,
+      onLoopback(client, peer),
+      flags,
+      {},
+      advertised.peer,
+    );
     const member = new Member(server, advertised.client);
     this.#created.push(member);
     this.members = [...this.members, member];

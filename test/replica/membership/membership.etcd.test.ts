@@ -6,7 +6,7 @@ import { connect, createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
-import { EtcdMember } from '../../kit/cluster.ts';
+import { EtcdMember, placeMember } from '../../kit/cluster.ts';
 import { longTest } from '../../kit/long.ts';
 import { freePort } from '../../kit/ports.ts';
 import { HTTP_TOKEN, ReplicaPair } from '../../kit/replica-pair.ts';
@@ -51,15 +51,7 @@ test("the new source's only member is replaced, with the options unchanged", asy
   await using pair = await startSwitchable({ programs });
   const [a, b] = membersOf(pair);
   await switchOver(pair);
-  const c = new EtcdMember(
-    'c',
-    programs.etcd,
-    dirname(b.dataDir),
-    await freePort(),
-    await freePort(),
-    [],
-    {},
-  );
+  const c = new EtcdMember('c', programs.etcd, dirname(b.dataDir), await placeMember(), [], {});
   onTestFinished(() => c.stop('SIGKILL'));
   const id = /^(\w+), \w+, s0,/m.exec(await pair.ctl(['member', 'list']))?.[1] ?? '';
   let list: string | undefined;

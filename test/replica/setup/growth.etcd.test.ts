@@ -4,7 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFailed, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
-import { type EtcdCluster, EtcdMember } from '../../kit/cluster.ts';
+import { type EtcdCluster, EtcdMember, onLoopback } from '../../kit/cluster.ts';
 import { longTest } from '../../kit/long.ts';
 import { freePort } from '../../kit/ports.ts';
 import type { Syncer } from '../../kit/syncer.ts';
@@ -49,7 +49,9 @@ class Site {
     const { programs, members } = this.#cluster;
     const dir = dirname(members[0]?.dataDir ?? '');
     const ports = [await freePort(), await freePort()] as const;
-    const member = new EtcdMember(name, programs.etcd, dir, ...ports, ['--unsafe-no-fsync']);
+    const member = new EtcdMember(name, programs.etcd, dir, onLoopback(...ports), [
+      '--unsafe-no-fsync',
+    ]);
     this.#added.push(member);
     const output = await this[how](
       'member',

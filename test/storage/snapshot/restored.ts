@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
-import { EtcdMember } from '../../kit/cluster.ts';
+import { EtcdMember, onLoopback } from '../../kit/cluster.ts';
 import { freePort } from '../../kit/ports.ts';
 import { runCommand } from '../../kit/run-command.ts';
 
@@ -55,7 +55,7 @@ export class RestoredMember {
       { env: toolEnvironment() },
     );
     const args = [`--initial-cluster=${cluster}`];
-    const member = new EtcdMember('r0', programs.etcd, dir, client, peer, args);
+    const member = new EtcdMember('r0', programs.etcd, dir, onLoopback(client, peer), args);
     member.start();
     return new RestoredMember(member, dir);
   }

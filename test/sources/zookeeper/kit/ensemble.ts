@@ -16,7 +16,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { killOnExit } from '../../../kit/at-end.ts';
 import { monitorForCrash } from '../../../kit/crashes.ts';
-import { freePort } from '../../../kit/ports.ts';
+import { LOOPBACK, type Machine, type Port } from '../../../kit/machine.ts';
 import { until } from '../../../kit/until.ts';
 import { clientClasses, JAVA, NEWEST_ZOOKEEPER, zooKeeperJars } from './jars.ts';
 
@@ -26,6 +26,8 @@ export interface EnsembleOptions {
   readonly version?: string;
   /** Number of servers. Even a single server runs as a leader, not standalone. */
   readonly size?: number;
+  /** One for each server; overrides `size`. By default, all servers run on loopback. */
+  readonly machines?: readonly Machine[];
   /** Java system properties, such as `zookeeper.digest.enabled=false`. */
   readonly properties?: readonly string[];
   /** Extra lines for zoo.cfg. */
@@ -38,8 +40,24 @@ export interface EnsembleOptions {
   readonly tickTime?: number;
 }
 
-/** One ZooKeeper server on loopback. */
+/** A server's machine, and its ports there. */
+interface Placement extends Readonly<Record<'client' | 'quorum' | 'election' | 'observer', Port>> {
+  readonly machine: Machine;
+}
+
+async function placeServer(machine: Machine): Promise<Placement> {
+  return {
+    machine,
+    client: await machine.openPort(2181),
+    quorum: await machine.openPort(2888),
+    election: await machine.openPort(3888),
+    observer: await machine.openPort(2191),
+  };
+}
+
+/** One ZooKeeper server process. Its port numbers are those at which the test reaches it. */
 export class ZooKeeperServer {
+  readonly placement: Placement;
   readonly clientPort: number;
   readonly quorumPort: number;
   readonly electionPort: number;
@@ -51,14 +69,13 @@ export class ZooKeeperServer {
   #child: ChildProcess | undefined;
   #allowExit: () => void = () => undefined;
 
-  constructor(
-    dir: string,
-    ports: readonly [client: number, quorum: number, election: number, observer: number],
-    args: readonly string[],
-    configuration: string,
-  ) {
+  constructor(dir: string, placement: Placement, args: readonly string[], configuration: string) {
     this.#dir = dir;
-    [this.clientPort, this.quorumPort, this.electionPort, this.observerPort] = ports;
+    this.placement = placement;
+    this.clientPort = placement.client.local;
+    this.quorumPort = placement.quorum.local;
+    this.electionPort = placement.election.local;
+    this.observerPort = placement.observer.local;
     this.#args = args;
     this.#configuration = configuration;
   }
@@ -74,7 +91,8 @@ export class ZooKeeperServer {
     writeFileSync(join(this.#dir, 'zoo.cfg'), this.#configuration);
     const log = openSync(join(this.#dir, 'log'), 'a', 0o600);
     const defines = properties.map(property => `-D${property}`);
-    const child = spawn(JAVA ?? 'java', [...defines, ...this.#args, join(this.#dir, 'zoo.cfg')], {
+    const [program = '', ...rest] = [...this.placement.machine.launcher, JAVA ?? 'java'];
+    const child = spawn(program, [...rest, ...defines, ...this.#args, join(this.#dir, 'zoo.cfg')], {
       stdio: ['ignore', log, log],
     });
     closeSync(log);
@@ -158,10 +176,9 @@ export class Ensemble {
     const { version = NEWEST_ZOOKEEPER, size = 1, properties = [], lines = [] } = options;
     const jars = await zooKeeperJars(version);
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-zookeeper-'));
-    const ports: (readonly [number, number, number, number])[] = [];
-    for (let i = 0; i < size; i += 1) {
-      ports.push([await freePort(), await freePort(), await freePort(), await freePort()]);
-    }
+    const { machines = Array.from({ length: size }, () => LOOPBACK) } = options;
+    const placements: Placement[] = [];
+    for (const machine of machines) placements.push(await placeServer(machine));
     const args = [
       ...[`-Xmx${options.heap ?? '128m'}`, '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'],
       '-Dzookeeper.extendedTypesEnabled=true',
@@ -170,25 +187,29 @@ export class Ensemble {
       ...properties.map(property => `-D${property}`),
       ...['-cp', join(jars, '*'), 'org.apache.zookeeper.server.quorum.QuorumPeerMain'],
     ];
-    const servers = ports.map(([client, quorum, election, observer], i) => {
+    const servers = placements.map((placement, i) => {
+      const { machine, client, observer } = placement;
       const serverDir = join(dir, String(i + 1));
       mkdirSync(serverDir);
       writeFileSync(join(serverDir, 'myid'), String(i + 1));
       const configuration = [
         `tickTime=${options.tickTime ?? 2_000}`,
-        ...['initLimit=10', 'syncLimit=5', `dataDir=${serverDir}`, `clientPort=${client}`],
-        ...['clientPortAddress=127.0.0.1', 'admin.enableServer=false', 'standaloneEnabled=false'],
+        ...['initLimit=10', 'syncLimit=5', `dataDir=${serverDir}`, `clientPort=${client.own}`],
+        ...[
+          `clientPortAddress=${machine.listenAddress}`,
+          'admin.enableServer=false',
+          'standaloneEnabled=false',
+        ],
         ...['4lw.commands.whitelist=*', 'maxClientCnxns=0'],
-        ...(options.followersServe === true ? [`observerMasterPort=${observer}`] : []),
+        ...(options.followersServe === true ? [`observerMasterPort=${observer.own}`] : []),
+        ...(machine === LOOPBACK ? [] : ['quorumListenOnAllIPs=true']),
         ...lines,
-        ...ports.map(([, other, voting], at) => `server.${at + 1}=127.0.0.1:${other}:${voting}`),
+        ...placements.map(
+          ({ machine, quorum, election }, at) =>
+            `server.${at + 1}=${machine.advertised[0]}:${quorum.own}:${election.own}`,
+        ),
       ].join('\n');
-      return new ZooKeeperServer(
-        serverDir,
-        [client, quorum, election, observer],
-        args,
-        configuration,
-      );
+      return new ZooKeeperServer(serverDir, placement, args, configuration);
     });
     const ensemble = new Ensemble(dir, jars, await clientClasses(jars), servers);
     for (const server of servers) server.start();
@@ -208,10 +229,14 @@ export class Ensemble {
 
   /** The etcd-syncer flags for following this ensemble. */
   flags(way: FollowAs = 'observer'): string[] {
+    const addresses = (port: 'client' | 'quorum'): string =>
+      this.servers
+        .map(({ placement }) => `${placement.machine.advertised[0]}:${placement[port].own}`)
+        .join();
     const ports =
       way === 'client'
-        ? `--source-client-endpoints=${this.clients}`
-        : `--source-endpoints=${this.quorum}`;
+        ? `--source-client-endpoints=${addresses('client')}`
+        : `--source-endpoints=${addresses('quorum')}`;
     return ['--source=zookeeper', ports];
   }
 
