@@ -31,7 +31,7 @@ const SUBJECTS: Readonly<Record<ErrorSubject, string>> = {
   source: 'The source',
   learner: 'The learner',
   destination: 'The destination',
-  connection: 'Server certificates',
+  connection: 'Host names and server certificates',
   local: 'This host and other instances',
   history: 'History, undo and restore',
   promotion: 'Promotion',

@@ -131,6 +131,22 @@ test("only the raft source and replica mode use the learner's folders", () => {
   expect(imports((from, to) => isNeutral(from) && LEARNER_ONLY.includes(folderOf(to)))).toEqual([]);
 });
 
+test('every connection gets its addresses from the resolver', () => {
+  const using = (pattern: RegExp): readonly string[] =>
+    files.filter(file => pattern.test(textOf(file))).sort();
+  expect(using(/'node:dns/)).toEqual(['base/net/name-service.ts']);
+  expect(using(/(?<![.#\w]|async )fetch\(|new WebSocket\(/)).toEqual([]);
+  expect(using(/\.listen\([^)]*(port|host|\d)/i)).toEqual(['base/net/listen.ts']);
+  expect(using(/new Client\((?!grpcTarget\()/)).toEqual([]);
+  const dialers = using(
+    /import (?!type )(\w|\*|\{[^}]*\b(connect|createConnection|createSocket|request|get)\b)[^;']*from 'node:(net|tls|https?|http2|dgram)'/,
+  );
+  // The lock is a Unix socket.
+  expect(
+    dialers.filter(file => !importsOf(file, textOf(file)).includes('base/net/lookup.ts')),
+  ).toEqual(['storage/log/lock.ts']);
+});
+
 test('there are no barrel files', () => {
   expect(
     files.filter(file => /^export \*/m.test(textOf(file)) || file.endsWith('/index.ts')),

@@ -3,6 +3,7 @@ import {
   Option as CommanderOption,
   InvalidArgumentError,
 } from 'commander';
+import { resolver } from '../base/net/lookup.ts';
 import { type GivenFlags, type LoadedConfig, loadConfig, loadSettings } from '../config/load.ts';
 import { type Command, namesOf, type Option } from '../config/option.ts';
 import { type Config, type OptionName, optionsByHeading } from '../config/options.ts';
@@ -71,12 +72,21 @@ function describe({ help, default: defaultValue }: Option): string {
 
 /** Loads a command's configuration from the flags that commander has parsed. */
 export function configOf(options: Record<string, unknown>): Config {
-  return loadConfig(options as GivenFlags, process.env);
+  const config = loadConfig(options as GivenFlags, process.env);
+  useStoredAddresses(config);
+  return config;
 }
 
 /** Like `configOf`, but also returns where each value came from. */
 export function settingsOf(options: Record<string, unknown>): LoadedConfig {
-  return loadSettings(options as GivenFlags, process.env);
+  const loaded = loadSettings(options as GivenFlags, process.env);
+  useStoredAddresses(loaded.config);
+  return loaded;
+}
+
+/** The file is only a fallback, so a command that cannot read it relies on the name servers. */
+function useStoredAddresses({ dataDir }: Config): void {
+  resolver.restoreFrom(() => dataDir.addresses.read().catch(() => undefined));
 }
 
 /** Parses a non-negative integer. */

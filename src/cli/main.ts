@@ -2,6 +2,7 @@
 import { Command, CommanderError } from 'commander';
 import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
+import { resolver } from '../base/net/lookup.ts';
 import { printable } from '../base/util/printable.ts';
 import { VERSION } from '../base/version.ts';
 import { COMMANDS } from './commands.ts';
@@ -22,6 +23,8 @@ const EXIT_USAGE = 2;
 const EXIT_FAILED = 3;
 /** How long a finished command waits for its connections to close. */
 const LINGER_MS = 3_000;
+/** Scripts switch clients when `promote` exits, and its connections to a lost site never close. */
+const PROMOTE_LINGER_MS = 50;
 
 /**
  * The minimum version in package.json, which only npm enforces. An older Node.js would fail when it
@@ -78,10 +81,14 @@ try {
 } catch (error) {
   process.exitCode = reportError(error);
 }
+resolver.cancel();
 // gRPC cannot cancel a TLS handshake, so one with a frozen member would keep the process alive.
-setInterval(() => {
-  if (process.stdout.writableLength + process.stderr.writableLength === 0) process.exit();
-}, LINGER_MS).unref();
+setInterval(
+  () => {
+    if (process.stdout.writableLength + process.stderr.writableLength === 0) process.exit();
+  },
+  first === 'promote' ? PROMOTE_LINGER_MS : LINGER_MS,
+).unref();
 
 /** Prints the error and returns the exit code. */
 function reportError(error: unknown): number {

@@ -2,7 +2,9 @@ import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
+import { resolver } from '../base/net/lookup.ts';
 import { contextOf } from '../config/context.ts';
+import { configuredHosts } from '../config/hosts.ts';
 import type { Config } from '../config/options.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import { CANCEL_PROMOTION_PATH, PROMOTE_PATH, promotionBody } from '../server/promotion/routes.ts';
@@ -183,6 +185,8 @@ async function promote(
   flags: PromoteFlags,
   given: ReadonlySet<string>,
 ): Promise<{ readonly status: PromotionStatus; readonly url?: string }> {
+  // If a name server is lost, the waits for it overlap instead of delaying one step after another.
+  await resolver.refresh(configuredHosts(config));
   const logger = stderrLogger(config);
   const context = contextOf(config, logger);
   const signal = interruptSignal('the command was interrupted');

@@ -2,7 +2,9 @@ import { ErrorLog } from '../base/errors/error-log.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
 import { Metrics } from '../base/metrics.ts';
 import { configurationOf } from '../base/model/configuration.ts';
+import { resolver } from '../base/net/lookup.ts';
 import type { Context } from '../config/context.ts';
+import { configuredHosts, hostsOf } from '../config/hosts.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
 import { httpOptionsOf } from './admin-client.ts';
 import { Forwarder } from './forward/forwarder.ts';
@@ -16,6 +18,7 @@ import { promotionRoutes } from './promotion/routes.ts';
 import { buildStatus, withConfiguration } from './status/build-status.ts';
 import { CertificateWatch } from './status/certificate-watch.ts';
 import { exportMetrics } from './status/export-metrics.ts';
+import { watchNames } from './status/name-watch.ts';
 import { Recorder } from './status/recorder.ts';
 import type { Status } from './status/status.ts';
 import { VerdictTracker } from './status/verdict.ts';
@@ -97,6 +100,7 @@ export class Server<M extends Mode = Mode> {
       const lock = await config.dataDir.lock();
       try {
         await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
+        await using _names = await this.#watchNames();
         await using _history = history?.start();
         // A promotion ends a passive instance, through which `promote` may be following it.
         await this.mode.run().finally(() => this.#forwarder.idle(signal));
@@ -113,6 +117,16 @@ export class Server<M extends Mode = Mode> {
       await this.#http.close();
       metrics.close();
     }
+  }
+
+  #watchNames(): Promise<AsyncDisposable> {
+    const { config, logger } = this.#context;
+    // `promote` on a passive instance goes to the active one.
+    const hosts = (): readonly string[] => [
+      ...configuredHosts(config),
+      ...hostsOf([this.mode.status().ha?.writer?.url]),
+    ];
+    return watchNames({ resolver, file: config.dataDir.addresses, hosts, logger });
   }
 
   /** Makes `run` return once the writes in flight are confirmed, or after a timeout. */
@@ -134,8 +148,10 @@ export class Server<M extends Mode = Mode> {
       this.#recorder.throughput,
     );
     const history = this.#context.history?.status;
+    const dns = resolver.problems;
     const status = {
       ...withConfiguration(common, config),
+      ...(dns.length > 0 && { dns }),
       ...(history && { history }),
       ...(promotion && { promotion }),
     };

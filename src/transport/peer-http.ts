@@ -10,6 +10,7 @@ import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
+import { lookup } from '../base/net/lookup.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import type { TransportIdentity } from './types.ts';
 
@@ -217,7 +218,7 @@ export class PeerHttp {
     headers: Record<string, string>,
     { pooled, signal }: { readonly pooled: boolean; readonly signal?: AbortSignal },
   ): ClientRequest {
-    const options = { method, headers, ...(signal === undefined ? {} : { signal }) };
+    const options = { method, headers, lookup, ...(signal === undefined ? {} : { signal }) };
     if (url.startsWith('https:')) {
       const tlsOptions = this.#currentTlsOptions();
       if (!pooled) return httpsRequest(url, { ...options, agent: false, ...tlsOptions });

@@ -2,6 +2,7 @@ import { type Agent, type IncomingMessage, request as plainRequest } from 'node:
 import { request as secureRequest } from 'node:https';
 import { isErrorCode } from '../errors/error-codes.ts';
 import { errorText, SyncerError } from '../errors/errors.ts';
+import { lookup } from '../net/lookup.ts';
 import type { TlsSource } from '../tls/tls.ts';
 
 const TIMEOUT_MS = 5_000;
@@ -69,7 +70,7 @@ function send(url: string, options: CallOptions): Promise<IncomingMessage> {
       : { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) }),
   };
   const { agent = false } = options;
-  const common = { method, headers, agent, ...(signal === undefined ? {} : { signal }) };
+  const common = { method, headers, agent, lookup, ...(signal === undefined ? {} : { signal }) };
   return new Promise((resolve, reject) => {
     const request =
       target.protocol === 'https:'

@@ -1,6 +1,6 @@
 import type { X509Certificate } from 'node:crypto';
-import { lookup } from 'node:dns/promises';
 import { stripIpv4Mapping } from '../net/addresses.ts';
+import { resolver } from '../net/lookup.ts';
 import { subjectOf } from './tls-files.ts';
 import { isValidForHost, parseAltNames } from './tls-names.ts';
 
@@ -59,10 +59,12 @@ export async function isValidForClientAddress(
   const { hosts, addresses } = parseAltNames(certificate.subjectAltName);
   if (hosts.length === 0 && addresses.length === 0) return true;
   if (isValidForHost(certificate.subjectAltName, address)) return true;
-  const found = await Promise.allSettled(hosts.map(host => lookup(host, { all: true })));
+  const found = await Promise.allSettled(
+    hosts.filter(host => !host.startsWith('*')).map(host => resolver.resolve(host)),
+  );
   return found.some(
     result =>
       result.status === 'fulfilled' &&
-      result.value.some(each => stripIpv4Mapping(each.address) === stripIpv4Mapping(address)),
+      result.value.some(each => stripIpv4Mapping(each) === stripIpv4Mapping(address)),
   );
 }

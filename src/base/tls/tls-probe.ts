@@ -3,6 +3,7 @@ import { request } from 'node:http';
 import { isIP } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { errorText, SyncerError, systemCode } from '../errors/errors.ts';
+import { lookup } from '../net/lookup.ts';
 import { describeUsageRestriction, isValidForClientAddress } from './own-certificate.ts';
 import {
   certificatesOf,
@@ -160,6 +161,7 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Handshak
     const socket: TLSSocket = connect({
       host,
       port,
+      lookup,
       ...material,
       ...(isIP(host) === 0 ? { servername: host } : {}),
       ALPNProtocols: ['h2', 'http/1.1'],
@@ -205,7 +207,14 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Handshak
 /** True if the target responds to plain HTTP. Every etcd port serves /version. */
 function speaksHttp({ host, port }: ProbeTarget): Promise<boolean> {
   return new Promise(resolve => {
-    const sent = request({ host, port, path: '/version', agent: false, timeout: PROBE_TIMEOUT_MS });
+    const sent = request({
+      host,
+      port,
+      lookup,
+      path: '/version',
+      agent: false,
+      timeout: PROBE_TIMEOUT_MS,
+    });
     sent.once('response', response => {
       // Go's net/http responds with 400 to a plain HTTP request on a TLS port.
       resolve(response.statusCode !== 400);

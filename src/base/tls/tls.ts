@@ -20,7 +20,7 @@ const PROBE_INTERVAL_MS = 5_000;
 const MAX_PROBED = 64;
 /** Errors that mean the server was not reached at all, so TLS cannot be the cause. */
 const NOT_REACHED =
-  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|EADDRNOTAVAIL/;
+  /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT|EADDRNOTAVAIL|DNS look-up/;
 
 /**
  * Called on every poll while the files are unusable, and for each configured certificate that has

@@ -1,6 +1,7 @@
 import { type ChannelCredentials, Client, connectivityState, credentials } from '@grpc/grpc-js';
 import type { TlsMaterial, TlsSource } from '../../base/tls/tls.ts';
 import { checkServerIdentity } from '../../base/tls/tls-names.ts';
+import { grpcTarget } from './grpc-resolver.ts';
 
 /**
  * Servers drop connections that ping more often than --grpc-keepalive-min-time (5 s by default), or
@@ -99,7 +100,8 @@ export class Endpoints {
     this.#createdMs[this.#current] = performance.now();
     const { host, protocol } = addressOf(endpoint);
     const isSecure = protocol === 'https';
-    return new Client(host, isSecure ? this.#secureCredentials() : credentials.createInsecure(), {
+    const security = isSecure ? this.#secureCredentials() : credentials.createInsecure();
+    return new Client(grpcTarget(host), security, {
       'grpc.keepalive_time_ms': KEEPALIVE_MS,
       'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
       'grpc.max_receive_message_length': MAX_RECEIVE_BYTES,

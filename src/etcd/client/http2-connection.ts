@@ -1,8 +1,7 @@
-import { lookup } from 'node:dns';
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
-import type { LookupFunction } from 'node:net';
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
 import { errorText } from '../../base/errors/errors.ts';
+import { lookupRotated } from '../../base/net/lookup.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { checkServerIdentity } from '../../base/tls/tls-names.ts';
 import { urlOf, WINDOW_BYTES } from './endpoints.ts';
@@ -51,7 +50,7 @@ export class Http2Connection {
     const session = connect(urlOf(endpoint), {
       checkServerIdentity,
       ...tls?.material,
-      lookup: lookUpRotated,
+      lookup: lookupRotated,
       maxSessionMemory: SESSION_MB,
       // Further calls are queued until the server's limit is known, or it might refuse them.
       peerMaxConcurrentStreams: 1,
@@ -238,18 +237,6 @@ export class GrpcCall {
     this.#listener.onEnd(error);
   }
 }
-
-/**
- * A DNS name may list all members in a fixed order. The list is rotated by a random amount, or
- * every reconnect would reach the same failed member.
- */
-const lookUpRotated: LookupFunction = (hostname, options, callback) => {
-  lookup(hostname, options, (error, found, family) => {
-    if (error !== null || !Array.isArray(found)) return callback(error, found, family);
-    const first = Math.floor(Math.random() * found.length);
-    callback(null, [...found.slice(first), ...found.slice(0, first)]);
-  });
-};
 
 function serviceError(code: number, details: string): ServiceError {
   return Object.assign(new Error(details), { code, details }) as unknown as ServiceError;

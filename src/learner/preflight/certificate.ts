@@ -2,6 +2,7 @@ import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { isIP } from 'node:net';
 import { type Finding, failed, ok, warning } from '../../base/errors/finding.ts';
+import { resolver } from '../../base/net/lookup.ts';
 import {
   describeUsageRestriction,
   isValidForClientAddress,
@@ -67,14 +68,15 @@ async function outgoingAddress({
 }: SourceConfig & LearnerConfig): Promise<string | undefined> {
   const [first] = [...sourcePeers, ...sourceEndpoints];
   if (first === undefined) return undefined;
-  const host = new URL(urlOf(first)).hostname.replace(/^\[|\]$/g, '');
-  const socket = createSocket(isIP(host) === 6 ? 'udp6' : 'udp4');
+  // Later checks report an unresolvable name or a missing route.
+  const [address] = await resolver.resolve(new URL(urlOf(first)).hostname).catch(() => []);
+  if (address === undefined) return undefined;
+  const socket = createSocket(isIP(address) === 6 ? 'udp6' : 'udp4');
   try {
-    socket.connect(ANY_PORT, host);
+    socket.connect(ANY_PORT, address);
     await once(socket, 'connect');
     return socket.address().address;
   } catch {
-    // Later checks report an unresolvable name or a missing route.
     return undefined;
   } finally {
     socket.close();

@@ -1,6 +1,7 @@
 import { formatBytes, formatCount, formatEntries } from '../../base/util/units.ts';
 import { describeHistory } from '../../history/record/status.ts';
 import { describeStep, describeStepProgress, type PromotionStatus } from '../promotion/types.ts';
+import { describeNameProblem } from './dns-status.ts';
 import { figureFilter, hasLearner, isConnected, isSilent, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { describeOldSource } from './old-source-status.ts';
@@ -130,6 +131,7 @@ function formatTable(status: Status, { columns }: Terminal): string {
     ['watch', watch && describeWatch(watch)],
     ['zookeeper', zookeeper && describeZooKeeper(zookeeper)],
     ['v2 keys', v2_keys && `NOT replicated; ${v2_keys.writes} writes skipped since start-up`],
+    ...(status.dns ?? []).map((problem): Row => ['dns', describeNameProblem(problem)]),
     ...status.last_errors
       .slice(-3)
       .map(({ at, code, message }): Row => ['error', `${at} ${code} ${message}`]),

@@ -1,4 +1,5 @@
 import type { ModeName } from '../../base/model/configuration.ts';
+import type { NameProblem } from '../../base/net/resolver.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import type { HaStatus } from './ha-status.ts';
@@ -207,6 +208,8 @@ export interface Status extends SourceSections {
     /** ISO 8601. */
     readonly since: string;
   }[];
+  /** The host names whose latest look-up failed. Absent if there are none. */
+  readonly dns?: readonly NameProblem[];
   readonly last_errors: readonly {
     readonly at: string;
     readonly code: string;

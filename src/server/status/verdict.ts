@@ -7,6 +7,7 @@ import {
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../base/util/units.ts';
 import { type Assessment, capitalize } from './assessment.ts';
+import { describeNameProblem } from './dns-status.ts';
 import { hasOutcome } from './failback-text.ts';
 import { configurationIn, isConnected, isSilent } from './figures.ts';
 import type { TakeoverBlocker } from './ha-status.ts';
@@ -76,7 +77,13 @@ export class VerdictTracker {
     if (assessment.state === 'good') return assessment;
     const needsCause = side !== undefined && code === undefined;
     const error = needsCause ? findCause(status, side, this.#sinceMs - CAUSE_WINDOW_MS) : undefined;
-    const verdict = { ...assessment, ...error, since: new Date(this.#sinceMs).toISOString() };
+    const detail = needsCause ? withUnresolvedName(assessment.detail, status) : assessment.detail;
+    const verdict = {
+      ...assessment,
+      ...error,
+      detail,
+      since: new Date(this.#sinceMs).toISOString(),
+    };
     return hint === undefined ? verdict : { ...verdict, action: `${verdict.action} ${hint}` };
   }
 
@@ -87,6 +94,13 @@ export class VerdictTracker {
     if (phase === 'replicating') this.#connectingUntilMs = nowMs;
     return phase === 'catching-up' && nowMs < this.#connectingUntilMs;
   }
+}
+
+/** Mentions a name without any address, which would otherwise look like a member that is down. */
+function withUnresolvedName(detail: string, { dns }: Status): string {
+  const unresolved = dns?.find(({ addresses }) => addresses.length === 0);
+  if (unresolved === undefined) return detail;
+  return `${detail} ${capitalize(describeNameProblem(unresolved))}.`.trim();
 }
 
 /** Returns the code and advice of the newest error on that side since `fromMs`. */
@@ -319,6 +333,11 @@ function assessReplicating(status: Status, nowMs: number): Assessment {
       text: `the last check found ${formatCount(check.differences)} differences`,
       action: 'Run `etcd-syncer check` to list them, and add `--repair` to fix them.',
     });
+  }
+  const stale = status.dns?.find(({ addresses }) => addresses.length > 0);
+  if (stale !== undefined) {
+    const code = 'DNS_FAILED';
+    problems.push({ text: describeNameProblem(stale), code, action: ERROR_CODES[code].action });
   }
   const rollback = recentRollback(status.switchover, nowMs);
   if (rollback !== undefined) problems.push(rollback);

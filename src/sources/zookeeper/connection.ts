@@ -1,6 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { lookup } from '../../base/net/lookup.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { ByteFeed } from './byte-feed.ts';
 import type { JuteReader } from './jute.ts';
@@ -57,8 +58,8 @@ export class Connection {
     const { host, port, tls, ip = host } = address;
     const socket =
       tls === undefined
-        ? connect({ host: ip, port })
-        : connectTls({ host: ip, port, ...tls.material, servername: serverName(host) });
+        ? connect({ host: ip, port, lookup })
+        : connectTls({ host: ip, port, lookup, ...tls.material, servername: serverName(host) });
     const abort = (): void => {
       socket.destroy();
     };

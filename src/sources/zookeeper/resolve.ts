@@ -1,5 +1,5 @@
-import { lookup } from 'node:dns/promises';
 import { isIP } from 'node:net';
+import { resolver } from '../../base/net/lookup.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import type { Address } from './connection.ts';
@@ -19,8 +19,7 @@ export async function resolveAll<A extends Pick<Address, 'host' | 'port'>>(
   const deadline = withTimeout(AbortSignal.any([signal, done.signal]), LOOKUP_MS);
   const resolve = async (address: A): Promise<readonly A[]> => {
     if (isIP(address.host) !== 0) return [address];
-    const found = await orAborted(lookup(address.host, { all: true }), deadline).catch(() => []);
-    const ips = [...new Set(found.map(record => record.address))];
+    const ips = await orAborted(resolver.resolve(address.host), deadline).catch(() => []);
     return ips.length === 0 ? [address] : ips.map(ip => ({ ...address, ip }));
   };
   const resolved = await Promise.all(addresses.map(resolve));

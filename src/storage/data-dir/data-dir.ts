@@ -2,11 +2,13 @@ import { randomUUID } from 'node:crypto';
 import { mkdir, readdir, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
+import type { KnownAddresses } from '../../base/net/resolver.ts';
 import { type DirectoryLock, lockDirectory } from '../log/lock.ts';
 import { readLogCluster } from '../log/recover.ts';
 import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import { AtomicFile, type FileFormat, LearnerMarkers, LINE_FORMAT } from './atomic-file.ts';
 import { IDENTITY_FORMAT, type Identity } from './identity.ts';
+import { ADDRESSES_FORMAT } from './known-addresses.ts';
 import { type KnownVersions, VERSIONS_FORMAT } from './known-versions.ts';
 import { LEARNER_URLS_FORMAT, type LearnerUrls } from './learner-urls.ts';
 import { SETTLED_FORMAT, type SettledEntries } from './settled-readings.ts';
@@ -64,6 +66,8 @@ const INSTANCE_LIST = 'instances.json';
 const MEMBER_LISTS = 'members.json';
 /** Also at the top, because an adoption may empty the directory. */
 const ADOPTION_RECORD = 'adoption.json';
+/** Also at the top, because it holds for every source and direction. */
+const KNOWN_ADDRESSES = 'addresses.json';
 const DIRECTION_FOLDER = /^direction-(\d+)$/;
 
 /** Prefixes of file names that end with a cluster ID or a learner's member ID. */
@@ -148,6 +152,11 @@ export class DataDir {
   /** With --mode=replica: the last known members of both clusters. */
   get members(): string {
     return join(this.#root, MEMBER_LISTS);
+  }
+
+  /** The last good addresses of host names, for when no name server responds. */
+  get addresses(): AtomicFile<KnownAddresses> {
+    return new AtomicFile(join(this.#root, KNOWN_ADDRESSES), ADDRESSES_FORMAT);
   }
 
   /** With --mode=replica and --ha: the URLs of the other instances. */

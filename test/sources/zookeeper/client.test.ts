@@ -5,8 +5,9 @@ import { ZooKeeperClient } from '../../../src/sources/zookeeper/client.ts';
 import type { Address } from '../../../src/sources/zookeeper/connection.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 
-vi.mock('node:dns/promises', () => ({
-  lookup: async () => ['127.0.0.2', '127.0.0.1'].map(address => ({ address, family: 4 })),
+vi.mock('../../../src/base/net/lookup.ts', () => ({
+  resolver: { resolve: async () => ['127.0.0.2', '127.0.0.1'] },
+  lookup: undefined,
 }));
 
 /** A connect response: version 0, 30 s timeout, session 7, a 16-byte password, not read-only. */

@@ -1,11 +1,13 @@
 import { expect, test, vi } from 'vitest';
 import { Membership, parseVoters } from '../../../src/sources/zookeeper/membership.ts';
 
-vi.mock('node:dns/promises', () => ({
-  lookup: async (host: string) => {
-    const found = { all: ['10.0.0.1', '10.0.0.2'], zk1: ['10.0.0.1'], zk2: ['10.0.0.2'] }[host];
-    if (found === undefined) throw new Error('ENOTFOUND');
-    return found.map(address => ({ address, family: 4 }));
+vi.mock('../../../src/base/net/lookup.ts', () => ({
+  resolver: {
+    resolve: async (host: string) => {
+      const found = { all: ['10.0.0.1', '10.0.0.2'], zk1: ['10.0.0.1'], zk2: ['10.0.0.2'] }[host];
+      if (found === undefined) throw new Error('ENOTFOUND');
+      return found;
+    },
   },
 }));
 

@@ -1,8 +1,16 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
-/** TLS errors on connections to the source, the destination or another etcd-syncer instance. */
+/** DNS and TLS errors on connections to the source, the destination or another etcd-syncer instance. */
 export const CONNECTION_ERRORS = {
+  DNS_FAILED: {
+    what: 'A host name could not be looked up.',
+    why: 'No name server responds, or the name does not exist. While none responds, etcd-syncer uses the last addresses that it got for the name, and cannot notice if the name moves.',
+    action:
+      "Check the name, and the name servers in /etc/resolv.conf on etcd-syncer's host. If they are lost, add another one there, or add the name to /etc/hosts. Both files take effect without a restart.",
+    effect: 'reported',
+    appliesTo: APPLIES.always,
+  },
   TLS_UNTRUSTED: {
     what: "A server's certificate is not signed by a CA that etcd-syncer trusts.",
     why: "The URL points to the wrong server, or etcd-syncer's CA file for this connection lacks the server's CA. The message names the certificate's subject and issuer, and the CA file.",

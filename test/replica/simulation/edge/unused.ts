@@ -14,6 +14,11 @@ export const lockDirectory = async (): Promise<unknown> => ({
 });
 export const openAdminSocket = nothing;
 
+/** Every host is its own address. */
+export const resolver = { problems: [], resolve: async (host: string) => [host] };
+export const grpcTarget = (hostAndPort: string): string => hostAndPort;
+export const watchNames = nothing;
+
 /** Of node:tls. No URL has TLS, so no failure has a TLS diagnosis. */
 export class Server {}
 export const createSecureContext = nothing;
