@@ -21,7 +21,7 @@ import { refuseReversed } from './guards/refuse-reversed.ts';
 import { answerRollCalls } from './guards/roll-call.ts';
 import { Contender } from './ha/contender.ts';
 import { heldAuthRoutes } from './ha/held-auth-routes.ts';
-import { stepDownRoute } from './ha/step-down-requester.ts';
+import { type StepDownAnswer, stepDownRoute } from './ha/step-down-requester.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 import { Promoter } from './promote/promoter.ts';
 import { Replication } from './replicate.ts';
@@ -277,9 +277,10 @@ export class MirrorMode implements Mode {
    * Handles a step-down request from a passive instance. It is declined during a promotion, which
    * must finish on the instance that started it.
    */
-  #stepDown(): boolean {
-    if (this.#context.promotions.current?.phase !== undefined) return false;
+  #stepDown(): StepDownAnswer {
+    const isPromoting = this.#context.promotions.current?.phase !== undefined;
+    if (isPromoting || this.#contender === undefined) return { stands_back: false };
     const contact = this.#pipeline?.source.contact;
-    return this.#contender?.stepDown(contact?.silentMs, contact?.heartbeatMs) === true;
+    return this.#contender.stepDown(contact?.silentMs, contact?.heartbeatMs);
   }
 }

@@ -29,8 +29,9 @@ import {
   readLeader,
 } from './leader-key.ts';
 import { fencedBy, Leadership } from './leadership.ts';
-import { hasLostSource } from './source-contact.ts';
-import { StepDownRequester } from './step-down-requester.ts';
+import { type ContactTimes, hasLostSource, StepDownGrace } from './source-contact.ts';
+import { SharedOutage } from './shared-outage.ts';
+import { type StepDownAnswer, StepDownRequester } from './step-down-requester.ts';
 
 /*
  * High availability: several etcd-syncer instances elect one active instance, through a leased key
@@ -175,6 +176,7 @@ export class Contender<Data> {
   #leader: Leader | undefined;
   #follower: Follower<Data> | undefined;
   readonly #stepDownRequester: StepDownRequester;
+  readonly #stepDownGrace = new StepDownGrace();
   #takeovers = 0;
   #period: PeriodState | undefined;
   #hasSteppedDown = false;
@@ -245,24 +247,28 @@ export class Contender<Data> {
    *   is no learner
    */
   hasLostSource(silentMs: number | undefined, heartbeatMs = 0): boolean {
+    return hasLostSource(...this.#contact(silentMs, heartbeatMs));
+  }
+
+  #contact(silentMs: number | undefined, heartbeatMs = 0): [ContactTimes, intervalMs: number] {
     const activeMs = this.#period === undefined ? 0 : performance.now() - this.#period.learnerDueMs;
-    return hasLostSource(
-      { activeMs, silentMs },
-      Math.max(this.#options.heartbeatIntervalMs, heartbeatMs),
-    );
+    return [{ activeMs, silentMs }, Math.max(this.#options.heartbeatIntervalMs, heartbeatMs)];
   }
 
   /**
-   * Handles a step-down request from a passive instance. Ends the period and returns true if this
-   * instance has lost the source.
+   * Handles a step-down request from a passive instance. Ends the period if this instance has lost
+   * the source, and has not regained it within the grace period.
    */
-  stepDown(silentMs: number | undefined, heartbeatMs?: number): boolean {
+  stepDown(silentMs: number | undefined, heartbeatMs?: number): StepDownAnswer {
     const period = this.#period;
-    if (period === undefined || !this.hasLostSource(silentMs, heartbeatMs)) return false;
+    const contact = this.#contact(silentMs, heartbeatMs);
+    if (period === undefined || !hasLostSource(...contact)) return { stands_back: false };
+    const waitMs = this.#stepDownGrace.request(...contact, performance.now());
+    if (waitMs > 0) return { stands_back: false, retry_ms: Math.ceil(waitMs) };
     const text =
       'this instance has lost contact with the source, and another instance can reach it';
     period.lost.abort(new SyncerError('SOURCE_UNHEARD', text, { silent_ms: silentMs }));
-    return true;
+    return { stands_back: true };
   }
 
   /**
@@ -344,12 +350,14 @@ export class Contender<Data> {
       ttlSeconds: config.haLeaseTtl,
       logger,
     };
+    const outage = new SharedOutage(config.haLeaseTtl * 1_000);
     let vacantSinceMs: number | undefined;
     for (let polls = 0; ; polls += 1) {
       // A failed follower is fatal, unless a promotion is waiting: that does not need the source.
       if (follower.failure !== undefined && !isPromotionWaiting()) throw follower.failure;
       try {
         const leader = await this.#findLeader();
+        outage.polled(leader !== undefined, performance.now());
         // Validate the checkpoint whenever the leader changes. After a `resync` (which accepts a
         // source restored from a backup), the new leader follows a different history of the source,
         // whose log must not be appended to the local one.
@@ -364,7 +372,8 @@ export class Contender<Data> {
         this.#pollFailure = undefined;
         if (leader === undefined) {
           vacantSinceMs ??= performance.now();
-          if (performance.now() - vacantSinceMs >= this.#campaignDelayMs(follower)) {
+          const isDue = performance.now() - vacantSinceMs >= this.#campaignDelayMs(follower);
+          if (isDue && (isPromotionWaiting() || !outage.mayActiveReturn(performance.now()))) {
             // The destination may have been promoted since the checkpoint was last read.
             await this.#validateCheckpoint(follower);
             const mandate = await campaign(client, this.#leaderKey, this.self, config.haLeaseTtl);

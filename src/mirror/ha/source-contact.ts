@@ -1,3 +1,5 @@
+import { TAKEOVER_GRACE_MS } from '../../server/takeover-grace.ts';
+
 /** The times from which the active instance decides whether it has lost the source. */
 export interface ContactTimes {
   /**
@@ -43,4 +45,21 @@ export function hasLostSource(
   if (silentMs === undefined) return activeMs >= FIRST_CONTACT_MS;
   const limitMs = Math.max(MIN_SILENT_MS, SILENT_INTERVALS * heartbeatIntervalMs);
   return activeMs >= MIN_ACTIVE_MS && silentMs >= limitMs;
+}
+
+/**
+ * Delays a step-down until the source has stayed silent for a while after another instance reached
+ * it. The two may have lost the source together, and the other one may just have recovered first.
+ */
+export class StepDownGrace {
+  /** The first request during the current silence. */
+  #requestedMs = Number.NEGATIVE_INFINITY;
+
+  /** Records a request to step down. Returns how much longer the silence must last; 0 if no longer. */
+  request({ activeMs, silentMs }: ContactTimes, heartbeatIntervalMs: number, nowMs: number): number {
+    const silentSinceMs = nowMs - Math.min(activeMs, silentMs ?? activeMs);
+    if (this.#requestedMs < silentSinceMs) this.#requestedMs = nowMs;
+    const graceMs = Math.max(TAKEOVER_GRACE_MS, SILENT_INTERVALS * heartbeatIntervalMs);
+    return Math.max(0, this.#requestedMs + graceMs - nowMs);
+  }
 }

@@ -19,6 +19,13 @@ const MAX_RETRY_MS = 60_000;
  */
 const SOURCE_DOWN_RETRY_MS = 5_000;
 
+/** The active instance's response. `stands_back` is the released name for stepping down. */
+export interface StepDownAnswer {
+  readonly stands_back: boolean;
+  /** Present if it will step down when asked after this long, unless it hears the source first. */
+  readonly retry_ms?: number;
+}
+
 export interface StepDownRequesterOptions {
   readonly config: HttpConfig;
   readonly logger: Logger;
@@ -77,7 +84,9 @@ export class StepDownRequester {
       const path = STEP_DOWN_PATH;
       const answer = await active.call({ method: 'POST', path, asOperator: true, signal });
       logger.info({ url, answer }, 'asked the active instance to step down');
-      if ((answer as { stands_back?: boolean }).stands_back === false) return this.#nextRetryMs();
+      const { stands_back, retry_ms } = answer as Partial<StepDownAnswer>;
+      if (typeof retry_ms === 'number') return Math.min(Math.max(retry_ms, RETRY_MS), MAX_RETRY_MS);
+      if (stands_back === false) return this.#nextRetryMs();
     } catch (error) {
       if (!signal.aborted) {
         logger.info(
@@ -95,16 +104,12 @@ export class StepDownRequester {
   }
 }
 
-/**
- * The route at which the active instance receives step-down requests.
- *
- * @param stepDown decides, and returns true if this instance steps down
- */
-export function stepDownRoute(stepDown: () => boolean): Route {
+/** The route at which the active instance receives step-down requests. */
+export function stepDownRoute(stepDown: () => StepDownAnswer): Route {
   return {
     method: 'POST',
     path: STEP_DOWN_PATH,
     access: 'operator',
-    handle: (_, response) => replyJson(response, { stands_back: stepDown() }),
+    handle: (_, response) => replyJson(response, stepDown()),
   };
 }

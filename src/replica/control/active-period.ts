@@ -64,7 +64,8 @@ export class ActivePeriod {
     const term = this.#term;
     if (session === undefined) return { term, isImpaired: false };
     const isCutOff = this.#hasLed && !session.node.leader.hasQuorum;
-    return { term, isImpaired: session.isSourceLost || isCutOff };
+    const { isSourceLost } = session;
+    return { term, isImpaired: isSourceLost || isCutOff, isSourceLost };
   }
 
   /** Runs `work` until it ends or the role is lost. Rejects with any other failure. */

@@ -9,6 +9,7 @@ import { SourceCheck } from '../../learner/ha/source-check.ts';
 import { requireSourceLeader } from '../../learner/membership/source-access.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { blockerAt, type TakeoverBlocker } from '../../server/status/ha-status.ts';
+import { TAKEOVER_GRACE_MS } from '../../server/takeover-grace.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { activeAmong, campaignDelayMs, type InstanceInfo } from '../cluster/instance-info.ts';
@@ -76,6 +77,8 @@ export class PassivePeriod {
   #source: PassiveView['source'] = 'unknown';
   #probeFailure: SyncerError | undefined;
   #probeDueMs = 0;
+  /** The last time at which this instance was not known to reach each cluster. */
+  readonly #unreachedMs = { source: 0, standby: 0 };
   #lastError = '';
 
   constructor(context: ModeContext, options: PassivePeriodOptions) {
@@ -124,6 +127,8 @@ export class PassivePeriod {
     if (active !== undefined) promoter.refuseWaiting(() => notActive(active));
     const preferred = this.#source === 'unreachable' && this.#options.preferred();
     if (preferred) promoter.refuseWaiting(() => hasOlderData(preferred));
+    if (this.#source !== 'reachable') this.#unreachedMs.source = nowMs;
+    if (takeover?.failure !== undefined) this.#unreachedMs.standby = nowMs;
     this.#neededSinceMs ??= nowMs;
     const [current, view] = [state(), this.#view(active, nowMs - this.#neededSinceMs)];
     const decision = decidePassive(current, view);
@@ -144,12 +149,15 @@ export class PassivePeriod {
     const { takeover, own, others, backoffMs, cluster } = this.#options;
     const health = active?.active?.isImpaired ? 'impaired' : 'working';
     const record = this.#summary?.learner === undefined ? 'none' : 'replicating';
+    const { source, standby } = this.#unreachedMs;
+    const reachedMs = active?.active?.isSourceLost ? Math.max(source, standby) : standby;
     return {
       active: active === undefined ? 'none' : health,
       record: this.#summary?.hasEndedReplication ? 'ended' : record,
       isPromotionListed: takeover === undefined || isBeingPromoted(cluster),
       source: this.#source,
       turnMs: neededMs - campaignDelayMs(own(), others()),
+      mayActiveRecover: performance.now() - reachedMs < TAKEOVER_GRACE_MS,
       isBackingOff: performance.now() - this.#startedMs < backoffMs,
       isElected: takeover?.isHeld === true,
     };

@@ -225,6 +225,8 @@ export interface PassiveView {
   readonly source: 'unknown' | 'reachable' | 'unreachable';
   /** For how long it has been this instance's turn to take over; negative until then. */
   readonly turnMs: number;
+  /** True for a while after this instance has reached a cluster that the active one has lost. */
+  readonly mayActiveRecover: boolean;
   /** True for a while after a takeover that never caught up. */
   readonly isBackingOff: boolean;
   readonly isElected: boolean;
@@ -258,6 +260,7 @@ export function decidePassive(state: State, view: PassiveView): PassiveDecision 
   const isFailover = isRequested && source === 'unreachable' && record !== 'none';
   if (source !== 'reachable' && !isFailover) return 'wait';
   if (turnMs < 0 || (view.isBackingOff && !isRequested)) return 'wait';
+  if (active === 'impaired' && view.mayActiveRecover && !isRequested) return 'wait';
   if (!view.isElected) return 'campaign';
   return isFailover ? 'elected-for-failover' : 'elected';
 }

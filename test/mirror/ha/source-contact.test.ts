@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { hasLostSource } from '../../../src/mirror/ha/source-contact.ts';
+import { hasLostSource, StepDownGrace } from '../../../src/mirror/ha/source-contact.ts';
 
 const ELECTION_MS = 1_000;
 
@@ -39,4 +39,18 @@ test.each([
   ],
 ])('%s', (_, activeMs, silentMs, electionMs, expected) => {
   expect(hasLostSource({ activeMs, silentMs }, electionMs)).toBe(expected);
+});
+
+test('a step-down is due once the silence has outlasted the first request by 5 s', () => {
+  const grace = new StepDownGrace();
+  const askAt = (nowMs: number, heardMs: number): number =>
+    grace.request({ activeMs: nowMs, silentMs: nowMs - heardMs }, ELECTION_MS, nowMs);
+  expect([askAt(62_500, 60_000), askAt(64_500, 60_000)]).toEqual([5_000, 3_000]);
+  // The source was heard in between, so this is another outage.
+  expect([askAt(68_000, 65_000), askAt(73_000, 65_000)]).toEqual([5_000, 0]);
+});
+
+test('a source with rare heartbeats gets two of them as its grace period', () => {
+  const times = { activeMs: 60_000, silentMs: 10_000 };
+  expect(new StepDownGrace().request(times, 5_000, 60_000)).toBe(10_000);
 });

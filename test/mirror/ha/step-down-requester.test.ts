@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { StepDownRequester, stepDownRoute } from '../../../src/mirror/ha/step-down-requester.ts';
+import { type StepDownAnswer, StepDownRequester, stepDownRoute } from '../../../src/mirror/ha/step-down-requester.ts';
 import { HttpServer } from '../../../src/server/http/server.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
@@ -28,7 +28,8 @@ test('backs off from challenging an active instance that still reaches the sourc
   });
   const tls = { ca: undefined, cert: undefined, key: undefined };
   const http = new HttpServer({ listen: '127.0.0.1:0', tls, tokenFile: httpTokenFile }, logger);
-  http.add(stepDownRoute(() => false));
+  let answer: StepDownAnswer = { stands_back: false };
+  http.add(stepDownRoute(() => answer));
   await http.listen();
   onTestFinished(() => http.close());
 
@@ -63,4 +64,8 @@ test('backs off from challenging an active instance that still reaches the sourc
   expect(await suspectFor(200)).toEqual([0, 1, 3, 7, 15, 31, 63, 123, 183]);
   challenge.consider(undefined);
   expect(await suspectFor(10)).toEqual([1, 2, 4, 8]);
+  // During its grace period, the active instance says when to ask again.
+  answer = { stands_back: false, retry_ms: 5_000 };
+  challenge.consider(undefined);
+  expect(await suspectFor(12)).toEqual([1, 6, 11]);
 });

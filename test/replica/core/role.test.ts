@@ -155,6 +155,7 @@ describe('under --ha', () => {
     isPromotionListed: false,
     source: 'reachable',
     turnMs: 0,
+    mayActiveRecover: false,
     isBackingOff: false,
     isElected: false,
   };
@@ -172,6 +173,8 @@ describe('under --ha', () => {
   test.each<[Change, Partial<PassiveView>, PassiveDecision]>([
     [{}, {}, 'campaign'],
     [{}, { active: 'impaired' }, 'campaign'],
+    [{}, { active: 'impaired', mayActiveRecover: true }, 'wait'],
+    [{}, { active: 'none', mayActiveRecover: true }, 'campaign'],
     [{}, { active: 'working' }, 'follow'],
     [{}, { isElected: true }, 'elected'],
     [{}, { turnMs: -1 }, 'wait'],
