@@ -1,4 +1,5 @@
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import type { PathProbe } from '../base/net/black-hole.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import { OldSourceMonitor } from '../old-source/monitor.ts';
 import { findClusterId } from '../server/find-cluster-id.ts';
@@ -99,6 +100,10 @@ export class MirrorMode implements Mode {
 
   get haClusters(): ClusterIds | undefined {
     return this.#contender?.clusters;
+  }
+
+  async pathProbes(): Promise<readonly PathProbe[]> {
+    return (await this.#source.pathProbes?.(this.#context)) ?? [];
   }
 
   status(): ModeStatus {

@@ -11,6 +11,7 @@ import {
   warning,
 } from '../base/errors/finding.ts';
 import { createLogger } from '../base/logger.ts';
+import type { PathProbe } from '../base/net/black-hole.ts';
 import { diskSpaceShortage, freeBytes } from '../base/util/files.ts';
 import { percentilesOf } from '../base/util/percentiles.ts';
 import { formatBytes } from '../base/util/units.ts';
@@ -19,8 +20,10 @@ import type { HttpConfig } from '../config/options/http.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
 import type { Config } from '../config/options.ts';
 import { HttpServer } from '../server/http/server.ts';
+import { etcdProbes } from '../server/status/etcd-probes.ts';
 import { checkLocalCertificates } from './certificate-expiry.ts';
 import type { SourcePreflightOptions } from './options.ts';
+import { checkPacketSize } from './packet-size.ts';
 
 const SYNCS = 20;
 const MAX_MEASURE_MS = 1_000;
@@ -143,12 +146,21 @@ async function checkFsync(dir: string): Promise<Finding> {
   return p50 > SLOW_MS ? warning('disk', 'DISK_SLOW', text) : ok('disk', text);
 }
 
-/** Checks this host, in any mode. */
-export async function* hostPreflight(options: SourcePreflightOptions): AsyncGenerator<Finding> {
-  const { config } = options;
+/**
+ * Checks this host and its network, in any mode.
+ *
+ * @param otherProbes for the servers that are not etcd
+ */
+export async function* hostPreflight(
+  options: SourcePreflightOptions,
+  otherProbes: readonly PathProbe[] = [],
+): AsyncGenerator<Finding> {
+  const { config, logger } = options;
   yield* await collectFindings('disk', () => checkDisk(config));
   yield* checkRemoteAdmin(config);
   // Only the `preflight` command tests the port, because `run` already holds it.
   if (options.isStandalone) yield* await collectFindings('http port', () => checkHttpPort(config));
   yield* await collectFindings('our certificates', () => checkLocalCertificates(config));
+  // This precedes the checks of the clusters, because it explains their timeouts.
+  yield* await checkPacketSize('MTU', [...etcdProbes(config, [], logger), ...otherProbes], options);
 }

@@ -1,3 +1,4 @@
+import type { PathProbe } from '../base/net/black-hole.ts';
 import type { RunContext } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import type { Route } from './http/routes.ts';
@@ -30,6 +31,8 @@ export interface Mode {
   status(): ModeStatus;
   /** For a mode that can reverse its direction: the configuration of the current one. */
   currentConfig?(): Promise<Config>;
+  /** Probes for the servers that are not etcd. */
+  pathProbes?(): Promise<readonly PathProbe[]>;
   /** Sets the metrics that are not derived from the status. Called for each scrape. */
   collectMetrics(): void;
   /**

@@ -15,8 +15,10 @@ import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
 import { PromotionQueue } from './promotion/queue.ts';
 import { promotionRoutes } from './promotion/routes.ts';
+import { BlackHoleWatch } from './status/black-hole-watch.ts';
 import { buildStatus, withConfiguration } from './status/build-status.ts';
 import { CertificateWatch } from './status/certificate-watch.ts';
+import { etcdProbes } from './status/etcd-probes.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { watchNames } from './status/name-watch.ts';
 import { Recorder } from './status/recorder.ts';
@@ -35,6 +37,7 @@ export class Server<M extends Mode = Mode> {
   readonly #forwarder: Forwarder;
   readonly #recorder: Recorder;
   readonly #certificates: CertificateWatch;
+  readonly #blackHoles: BlackHoleWatch;
   readonly #verdicts = new VerdictTracker();
   readonly #abort = new AbortController();
   readonly #startedMs = performance.now();
@@ -64,12 +67,13 @@ export class Server<M extends Mode = Mode> {
     metrics.collect(() => this.mode.collectMetrics());
     this.#recorder = new Recorder(status, () => this.mode.traffic, logger);
     const members = (): readonly string[] => status().source.peers.map(({ url }) => url);
-    this.#certificates = new CertificateWatch({
-      config: async () => (await this.mode.currentConfig?.()) ?? config,
-      members,
-      metrics,
-      logger,
-    });
+    const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
+    this.#certificates = new CertificateWatch({ config: currentConfig, members, metrics, logger });
+    const probes = async () => [
+      ...etcdProbes(await currentConfig(), members(), logger),
+      ...((await this.mode.pathProbes?.()) ?? []),
+    ];
+    this.#blackHoles = new BlackHoleWatch({ status, probes, errors, logger });
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions),
@@ -97,6 +101,7 @@ export class Server<M extends Mode = Mode> {
       await this.#http.listen();
       this.#recorder.start();
       this.#certificates.start();
+      this.#blackHoles.start();
       const lock = await config.dataDir.lock();
       try {
         await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
@@ -114,6 +119,7 @@ export class Server<M extends Mode = Mode> {
       this.#hasStopped = true;
       this.#recorder.stop();
       this.#certificates.stop();
+      this.#blackHoles.stop();
       await this.#http.close();
       metrics.close();
     }

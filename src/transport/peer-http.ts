@@ -20,6 +20,8 @@ const DIAL_TIMEOUT_MS = 5_000;
 const IDLE_MS = 3_000;
 /** Idle timeout for an upload. A member responds only after it has processed the whole body. */
 const UPLOAD_IDLE_MS = 60_000;
+/** A POST gets more time for its body, enough for a link of 0.5 Mbit/s. */
+const MIN_BYTES_PER_MS = 64;
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
 
 interface PeerResponse {
@@ -195,7 +197,10 @@ export class PeerHttp {
   ): Promise<PeerResponse> {
     return new Promise((resolve, reject) => {
       const request = this.#request(method, url, headers, { pooled: true, ...timeout });
-      const timer = startDeadline(request, timeout?.limitMs);
+      const timer = startDeadline(
+        request,
+        timeout?.limitMs ?? DIAL_TIMEOUT_MS + (body?.length ?? 0) / MIN_BYTES_PER_MS,
+      );
       let hasResponse = false;
       request.on('error', error => {
         clearTimeout(timer);

@@ -1,4 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
+import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
@@ -7,6 +9,8 @@ import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
 import { removeMember } from './source-members.ts';
+
+const REPLACE_BACKOFF = { firstMs: 100, maxMs: 60_000 };
 
 interface StoredLearnerRemoval {
   readonly memberId: bigint;
@@ -60,7 +64,7 @@ export async function removeLearner(
   );
 }
 
-/** Removes a learner whose log is lost, so that a new one can be added. Retries indefinitely. */
+/** Removes a learner that cannot be resumed, so that a new one can be added. Retries indefinitely. */
 export async function removeLostLearner(
   context: Context,
   signal: AbortSignal,
@@ -73,4 +77,17 @@ export async function removeLostLearner(
     { member_id: memberId.toString(16) },
     'removed the learner in order to add a new one',
   );
+}
+
+/**
+ * Waits before a new learner is added. Each replacement changes the source's membership and may
+ * cost it a snapshot, so repeated ones back off.
+ *
+ * @param replacements how many this process has made, including this one
+ */
+export async function pauseBeforeRejoining(
+  replacements: number,
+  signal: AbortSignal,
+): Promise<void> {
+  await pause(Math.random() * backoffMs(replacements, REPLACE_BACKOFF), signal);
 }

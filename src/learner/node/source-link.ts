@@ -2,9 +2,13 @@ import { defaultReading } from '../../apply/readings.ts';
 import type { SourceProfile } from '../../apply/types.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { probePaths } from '../../base/net/black-hole.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
+import { peerFilesOf } from '../../config/load.ts';
+import { type Entry, MessageType } from '../../etcd/wire/types.ts';
 import { Learner } from '../../raft/learner.ts';
+import { etcdProbe } from '../../server/status/etcd-probes.ts';
 import { PolledProgress } from '../../server/status/polled-progress.ts';
 import { detectLostHistory } from '../../storage/data-dir/divergence.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
@@ -26,6 +30,7 @@ import { RaftNode } from './raft-node.ts';
 import { ReadIndex } from './read-index.ts';
 import { SnapshotGuard, snapshotRefused } from './snapshot-guard.ts';
 import { SnapshotIntake } from './snapshot-intake.ts';
+import { SnapshotStallDetector, snapshotStalled } from './snapshot-stall.ts';
 import { SourceVersions } from './source-versions.ts';
 
 const READ_INDEX_TIMEOUT_MS = 60_000;
@@ -47,6 +52,8 @@ export interface SourceLinkOptions {
    * Called when more entries have been fsynced. Setting it also removes the pause between fsyncs.
    */
   readonly onDurable?: () => void;
+  /** Called with the entries of each append as it arrives. They may never be committed. */
+  readonly onAppend?: (entries: readonly Entry[]) => void;
   /** Called when the leader reports its commit index; see `leaderCommit`. */
   readonly onLeaderCommit: () => void;
   /**
@@ -94,6 +101,8 @@ export class SourceLink {
   readonly #snapshotIntake: SnapshotIntake;
   /** Aborts a snapshot transfer that would fill the source's quota, and backs off repeated ones. */
   readonly #snapshotGuard: SnapshotGuard;
+  readonly #snapshotStall = new SnapshotStallDetector();
+  #isStallReported = false;
   readonly #lastCaughtUp: TimestampFile;
   /** True if the learner needs a snapshot, but the leader cannot connect to send it. */
   #isSnapshotBlocked = false;
@@ -143,7 +152,10 @@ export class SourceLink {
     this.node = new RaftNode({
       learner: this.learner,
       log,
-      send: messages => this.transport.send(messages),
+      send: messages => {
+        this.#snapshotStall.sent(messages);
+        this.transport.send(messages);
+      },
       maxLogBytes: config.logMaxSize,
       isVoter: () => this.#membershipWatch.isPromoted,
       now: () => performance.now(),
@@ -347,11 +359,32 @@ export class SourceLink {
       this.#lastCaughtUp.record(msSinceCaughtUp, this.leaderCommit.rate);
     // `isMissing`: entries that the leader has committed are not arriving. `isServing`: a member has
     // an inbound connection to the peer port, so a snapshot could get through.
+    const { isServing, isReceivingSnapshot } = this.transport;
     const wasBlocked = this.#isSnapshotBlocked;
-    this.#isSnapshotBlocked = isMissing && !this.transport.isServing;
+    this.#isSnapshotBlocked = isMissing && !isServing && !this.#snapshotStall.isUnfinished;
     if (this.#isSnapshotBlocked && wasBlocked) errors.record(notDialed(membership));
     else if (this.#isSnapshotBlocked) errors.report(notDialed(membership));
+    this.#snapshotStall.poll({ isMissing, isServing, isReceivingSnapshot }, performance.now());
+    if (this.#snapshotStall.isStalled) void this.#handleStalledSnapshot();
+    else this.#isStallReported = false;
     onLeaderCommit();
+  }
+
+  /** Only the learner's removal, or another leader, ends the transfer. Never rejects. */
+  async #handleStalledSnapshot(): Promise<void> {
+    const { config, logger, errors } = this.#context;
+    const { signal, onFailed } = this.#options;
+    // Behind an MTU black hole, a new learner's snapshot would stall too.
+    const leader = this.transport.peers().filter(({ id }) => id === this.learner.leader);
+    const probes = leader.map(({ url }) => etcdProbe({ url, files: peerFilesOf(config) }, logger));
+    const { error: blackHole } = await probePaths(probes, signal);
+    if (signal.aborted || !this.#snapshotStall.isStalled) return;
+    const canReplace = config.join && config.sourceEndpoints.length > 0;
+    const error = blackHole ?? snapshotStalled(canReplace);
+    if (this.#isStallReported) errors.record(error);
+    else errors.report(error);
+    this.#isStallReported = true;
+    if (canReplace && blackHole === undefined) onFailed(error);
   }
 
   async #failOnLearnerLoss(): Promise<void> {
@@ -424,18 +457,33 @@ export class SourceLink {
         onMessage: message => {
           this.#lastMessageMs = performance.now();
           lastContact.record();
+          if (message.type === MessageType.App) {
+            this.#snapshotStall.markProgress();
+            this.#options.onAppend?.(message.entries);
+          }
           this.node.receive(message);
           this.#context.history?.noteContact(this.leaderCommit.msSinceCaughtUp);
         },
         onPartialAppend: () => {
           this.#arrivedMs = performance.now();
+          this.#snapshotStall.markProgress();
           this.learner.markPartialAppend(this.#arrivedMs);
         },
-        onAppendsLost: from => this.learner.appendsLost(from),
-        onSnapshot: (message, file) => this.#snapshotIntake.accept(message, file),
-        onSnapshotStarted: transfer => void this.#snapshotGuard.watch(transfer),
+        onAppendsLost: from => {
+          if (from === this.learner.leader) this.#snapshotStall.markAppendsLost();
+          this.learner.appendsLost(from);
+        },
+        onSnapshot: (message, file) => {
+          this.#snapshotStall.markProgress();
+          return this.#snapshotIntake.accept(message, file);
+        },
+        onSnapshotStarted: transfer => {
+          this.#snapshotStall.markTransferStarted();
+          void this.#snapshotGuard.watch(transfer);
+        },
         onSnapshotAccepted: () => this.#snapshotGuard.waitForBacklog(),
         onSnapshotRefused: (error, waitMs) => {
+          this.#snapshotStall.markProgress();
           this.node.ignoreLeader(waitMs);
           if (error !== undefined) errors.report(snapshotRefused(error, waitMs));
         },

@@ -1,11 +1,14 @@
 import { collectFindings, type Finding } from '../../base/errors/finding.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
+import { peerFilesOf } from '../../config/load.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
 import { checkSnapshotSpace } from '../../preflight/host.ts';
 import { checkMembers, checkV2Keys } from '../../preflight/members.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
+import { checkPacketSize } from '../../preflight/packet-size.ts';
 import { serversOfSource } from '../../server/status/certificate-watch.ts';
+import { etcdProbe } from '../../server/status/etcd-probes.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 import { openSource, type SourceAccess } from '../membership/source-access.ts';
 import { ownMember } from '../membership/source-members.ts';
@@ -46,9 +49,10 @@ export async function* raftPreflight(
 
 /** Returns the source's identity, or undefined if it does not answer. */
 async function* checkSourceCluster(
-  { config, logger, signal, isStandalone }: SourcePreflightOptions,
+  options: SourcePreflightOptions,
   source: SourceAccess,
 ): AsyncGenerator<Finding, SourceIdentity | undefined> {
+  const { config, logger, signal, isStandalone } = options;
   let view: ClusterView | undefined;
   yield* await collectFindings('source', async () => {
     view = await describeSource(config, source);
@@ -63,6 +67,8 @@ async function* checkSourceCluster(
   yield* await collectFindings('source members', () =>
     checkMembers('source', urls, source.peerTls, signal),
   );
+  const probes = urls.map(url => etcdProbe({ url, files: peerFilesOf(config) }, logger));
+  yield* await checkPacketSize('source peer MTU', probes, options);
   yield* await collectFindings('source certificates', () =>
     checkServerCertificates('source', serversOfSource(config, urls)),
   );

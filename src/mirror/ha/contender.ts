@@ -29,8 +29,8 @@ import {
   readLeader,
 } from './leader-key.ts';
 import { fencedBy, Leadership } from './leadership.ts';
-import { type ContactTimes, hasLostSource, StepDownGrace } from './source-contact.ts';
 import { SharedOutage } from './shared-outage.ts';
+import { type ContactTimes, hasLostSource, StepDownGrace } from './source-contact.ts';
 import { type StepDownAnswer, StepDownRequester } from './step-down-requester.ts';
 
 /*

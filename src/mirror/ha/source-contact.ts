@@ -56,7 +56,11 @@ export class StepDownGrace {
   #requestedMs = Number.NEGATIVE_INFINITY;
 
   /** Records a request to step down. Returns how much longer the silence must last; 0 if no longer. */
-  request({ activeMs, silentMs }: ContactTimes, heartbeatIntervalMs: number, nowMs: number): number {
+  request(
+    { activeMs, silentMs }: ContactTimes,
+    heartbeatIntervalMs: number,
+    nowMs: number,
+  ): number {
     const silentSinceMs = nowMs - Math.min(activeMs, silentMs ?? activeMs);
     if (this.#requestedMs < silentSinceMs) this.#requestedMs = nowMs;
     const graceMs = Math.max(TAKEOVER_GRACE_MS, SILENT_INTERVALS * heartbeatIntervalMs);

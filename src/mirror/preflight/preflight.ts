@@ -31,10 +31,10 @@ import {
 
 export async function* mirrorPreflight(
   options: SourcePreflightOptions,
-  { preflight }: Pick<Source, 'preflight'>,
+  { preflight, pathProbes }: Pick<Source, 'preflight' | 'pathProbes'>,
 ): AsyncGenerator<Finding> {
   const { config, logger, signal } = options;
-  yield* hostPreflight(options);
+  yield* hostPreflight(options, await pathProbes?.(options));
   const identity = yield* preflight(options);
   const hasSourceEndpoints = config.sourceEndpoints.length > 0;
   const source = hasSourceEndpoints ? await openSourceClient(options) : undefined;

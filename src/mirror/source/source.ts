@@ -1,5 +1,6 @@
 import type { Finding } from '../../base/errors/finding.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
+import type { PathProbe } from '../../base/net/black-hole.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
@@ -28,6 +29,8 @@ export interface Source {
   readonly openOffline: OpenOfflineSource;
   /** Compares a source that is not etcd with the destination. */
   readonly check?: (config: Config, options: Omit<CheckOptions, 'source'>) => Promise<CheckReport>;
+  /** Tests the network to a source that is not etcd for an MTU black hole. */
+  readonly pathProbes?: (context: Context) => Promise<readonly PathProbe[]>;
   /** Fills in the parts of the configuration that must be read from the source. */
   readonly complete?: (context: Context) => Promise<Config>;
   /**

@@ -21,7 +21,9 @@ export const INSTANCE_INFO = z.object({
   /** The last committed entry in its log. Present while it is passive, and could fail over. */
   failoverIndex: NATURAL.optional(),
   /** Present while it is active. It is impaired if it has lost the source or the standby. */
-  active: z.object({ term: NATURAL, isImpaired: z.boolean(), isSourceLost: z.boolean().optional() }).optional(),
+  active: z
+    .object({ term: NATURAL, isImpaired: z.boolean(), isSourceLost: z.boolean().optional() })
+    .optional(),
 });
 
 /** What an instance tells the others about itself. */

@@ -1,3 +1,4 @@
+import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { activeAmong, type InstanceInfo } from '../cluster/instance-info.ts';
@@ -35,7 +36,7 @@ export class ActivePeriod {
   #heldMs = this.#startedMs;
   #hasLed = false;
   #hasCaughtUp = false;
-  #hasLostLog = false;
+  #hasLostLearner = false;
   #isPromotionOvertaken = false;
 
   constructor(context: ModeContext, options: ActivePeriodOptions) {
@@ -49,9 +50,9 @@ export class ActivePeriod {
     return this.#hasCaughtUp;
   }
 
-  /** True if LOG_LOST has ended this period. */
-  get hasLostLog(): boolean {
-    return this.#hasLostLog;
+  /** True if this period has ended because its learner cannot be resumed. */
+  get hasLostLearner(): boolean {
+    return this.#hasLostLearner;
   }
 
   /** True if `confirmYield` has ended this period. */
@@ -78,7 +79,7 @@ export class ActivePeriod {
       if (thrown === this.signal.reason || thrown === this.#context.signal.reason) return;
       const error = toSyncerError(thrown);
       if (!isDeposedBy(error.code)) throw error;
-      this.#hasLostLog = error.code === 'LOG_LOST';
+      this.#hasLostLearner = needsNewLearner(error.code);
       this.#depose(error.message);
     } finally {
       clearInterval(timer);

@@ -210,7 +210,7 @@ export class HaInstance implements Instance {
     round.context.signal.throwIfAborted();
     // As after a restart, the leader's record decides whether the promotion is resumed.
     if (state().promotion === 'recorded') this.#context.promotions.clear();
-    if (period.hasLostLog) this.#lostLearner = opened()?.session.learner.memberId;
+    if (period.hasLostLearner) this.#lostLearner = opened()?.session.learner.memberId;
     if (!isOffline(role))
       this.#failedTakeovers = period.hasCaughtUp ? 0 : this.#failedTakeovers + 1;
     return { kind: 'deposed' };

@@ -1,10 +1,14 @@
+import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { acquireLearner } from '../../learner/membership/acquire-learner.ts';
 import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
-import { removeLostLearner } from '../../learner/membership/remove-learner.ts';
+import {
+  pauseBeforeRejoining,
+  removeLostLearner,
+} from '../../learner/membership/remove-learner.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
@@ -35,8 +39,8 @@ export class SingleInstance implements Instance {
   #learner: LearnerMembership | undefined;
   #joining: Promise<LearnerMembership> | undefined;
   #joiningSinceMs = 0;
-  /** The learner has acknowledged entries that the local log lacks, so the next join replaces it. */
-  #hasLostLog = false;
+  /** How often a learner could not be resumed. Each later join replaces the learner. */
+  #replacements = 0;
   /** Exists during the `offline` role, and is aborted to end it. */
   #offline: AbortController | undefined;
 
@@ -77,8 +81,8 @@ export class SingleInstance implements Instance {
     } catch (error) {
       const { code } = toSyncerError(error);
       if (code === 'STANDBY_LED' || code === 'STANDBY_REMOVED') return await this.#awaitPromotion();
-      if (code !== 'LOG_LOST' || this.#parts.opened()?.session.hasEndedReplication) throw error;
-      this.#hasLostLog = true;
+      if (!needsNewLearner(code) || this.#parts.opened()?.session.hasEndedReplication) throw error;
+      this.#replacements += 1;
       this.#joining = undefined;
       return { kind: 'log-lost' };
     }
@@ -130,7 +134,10 @@ export class SingleInstance implements Instance {
       await checkListenUrls(config.standbyListenPeerUrls, standbyPeers.tls, logger);
     };
     try {
-      if (this.#hasLostLog) await removeLostLearner(this.#context, signal, onRetry);
+      if (this.#replacements > 0) {
+        await removeLostLearner(this.#context, signal, onRetry);
+        await pauseBeforeRejoining(this.#replacements, signal);
+      }
       const learner = await acquireLearner(this.#context, source, { signal, onRetry, checkReady });
       const formerId = this.#formerId;
       await verifySourceHistory(this.#context, { source, learner, formerId, signal, onRetry });

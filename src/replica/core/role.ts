@@ -1,3 +1,4 @@
+import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { SwitchoverProgress } from './switchover.ts';
@@ -321,8 +322,8 @@ const DEPOSING_ERRORS: ReadonlySet<ErrorCode> = new Set([
 
 /** True if an error only makes the instance passive. It then finds out what has happened. */
 export function isDeposedBy(code: ErrorCode): boolean {
-  // The next takeover replaces a learner whose log is lost.
-  return DEPOSING_ERRORS.has(code) || code === 'LOG_LOST';
+  // The next takeover replaces a learner that cannot be resumed.
+  return DEPOSING_ERRORS.has(code) || needsNewLearner(code);
 }
 
 /**

@@ -1,18 +1,21 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import type { Entry } from '../../etcd/wire/types.ts';
 import type { SourceLink } from '../../learner/node/source-link.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { allAuthorizeNestedTxns } from '../cluster/versions.ts';
 import type { Problem } from '../core/readiness.ts';
 import { withReadsGuarded } from '../core/rewrite.ts';
+import { FORGET_AFTER_MS, REPORT_AFTER_MS, WriteSampler } from '../core/write-sampler.ts';
 import type { LeaseResponse } from '../peer/routes.ts';
 
 /** Members query their leader here for a lease's TTL. Unlike a keepalive, that is read-only. */
 const TIME_TO_LIVE_PATH = '/leases/internal';
-/** Longer than the source needs to replace a dead leader. */
-const REPORT_AFTER_MS = 3_000;
-/** Failures are forgotten after this long without a keepalive. */
-const FORGET_AFTER_MS = 60_000;
+const WRITES_FAIL: Problem = {
+  code: 'STANDBY_KEEPALIVES',
+  text: "writes from the standby's clients are lost or delayed on their way to the source",
+  isBlocker: false,
+};
 
 export interface ForwarderOptions {
   readonly link: SourceLink;
@@ -35,6 +38,10 @@ interface Failures {
 /** Passes requests from the standby's clients to the source's leader. */
 export class Forwarder {
   readonly #options: ForwarderOptions;
+  readonly #writes = new WriteSampler();
+  /** The leader to which the sampled writes were sent. */
+  #writesLeader = 0n;
+  #wereWritesFailing = false;
   #failures: Failures | undefined;
 
   constructor(options: ForwarderOptions) {
@@ -43,13 +50,15 @@ export class Forwarder {
 
   get problems(): readonly Problem[] {
     const problem = this.#currentFailures?.problem;
-    return problem === undefined ? [] : [problem];
+    if (problem !== undefined) return [problem];
+    return this.#checkWrites() ? [WRITES_FAIL] : [];
   }
 
   /** Proposes a write through the learner. Returns false if it has not been sent. */
   write(data: Uint8Array): boolean {
     const { members, versions } = this.#options.link;
-    if (!this.canPropose) return false;
+    this.#checkWrites();
+    if (this.#leader === 0n) return false;
     // No source member has a client waiting for this request, so they would all drop its reads, and
     // could apply a transaction that fails at the standby. `withReadsGuarded` prevents that.
     const voters = members.filter(({ isLearner }) => !isLearner).length;
@@ -57,7 +66,14 @@ export class Forwarder {
       checksNested: allAuthorizeNestedTxns(versions, voters),
       isAwaited: () => true,
     };
-    return this.proposeCopies(withReadsGuarded(data, target), 1);
+    const guarded = withReadsGuarded(data, target);
+    this.#writes.attempted(guarded, performance.now());
+    return this.proposeCopies(guarded, 1);
+  }
+
+  /** Call with the entries of each append from the source's leader. */
+  appended(entries: readonly Entry[]): void {
+    this.#writes.appended(entries, performance.now());
   }
 
   /** Proposes `count` equal entries in one message. Returns false if it has not been sent. */
@@ -93,12 +109,27 @@ export class Forwarder {
   }
 
   get canPropose(): boolean {
-    const { link, hasSource } = this.#options;
-    const { leader } = link.learner;
+    const leader = this.#leader;
     // Held writes are released all at once, and the transport drops what it cannot buffer.
-    return (
-      hasSource() && link.hasLeaderContact && leader !== 0n && link.transport.hasRoomFor(leader)
-    );
+    return leader !== 0n && this.#options.link.transport.hasRoomFor(leader);
+  }
+
+  /** The source's leader; 0 unless it is being heard from. */
+  get #leader(): bigint {
+    const { link, hasSource } = this.#options;
+    return hasSource() && link.hasLeaderContact ? link.learner.leader : 0n;
+  }
+
+  /** Returns true while writes are failing, and reports when that begins. */
+  #checkWrites(): boolean {
+    // An election loses proposals at any member, and the loss of the source is reported elsewhere.
+    if (this.#leader !== this.#writesLeader) this.#writes.reset();
+    this.#writesLeader = this.#leader;
+    const areFailing = this.#writes.isFailing(performance.now());
+    if (areFailing && !this.#wereWritesFailing)
+      this.#options.report(new SyncerError('STANDBY_KEEPALIVES', WRITES_FAIL.text));
+    this.#wereWritesFailing = areFailing;
+    return areFailing;
   }
 
   get #currentFailures(): Failures | undefined {

@@ -480,8 +480,12 @@ export class ReplicaSession {
       checkpoint: undefined,
       onSnapshot: () => undefined,
       onV2Keys: () => undefined,
+      onAppend: entries => this.forwarder.appended(entries),
       onLogFull: () => this.monitor.appendDropped(),
-      onFailed: this.#fail,
+      onFailed: error => {
+        // A promotion that has ended replication needs no snapshot, and must not be interrupted.
+        if (!(error.code === 'SNAPSHOT_STALLED' && this.hasEndedReplication)) this.#fail(error);
+      },
     });
   }
 

@@ -103,15 +103,19 @@ function withUnresolvedName(detail: string, { dns }: Status): string {
   return `${detail} ${capitalize(describeNameProblem(unresolved))}.`.trim();
 }
 
-/** Returns the code and advice of the newest error on that side since `fromMs`. */
+/**
+ * Returns the code and advice of the newest error on that side since `fromMs`. An MTU black hole
+ * outranks the timeouts that it keeps causing.
+ */
 function findCause(
   status: Status,
   side: Side,
   fromMs: number,
 ): Pick<Verdict, 'code' | 'action'> | undefined {
-  const error = status.last_errors.findLast(
+  const errors = status.last_errors.filter(
     ({ at, code }) => Date.parse(at) >= fromMs && canAffect(code, side),
   );
+  const error = errors.find(({ code }) => code === 'MTU_BLACK_HOLE') ?? errors.at(-1);
   if (error === undefined) return undefined;
   const { code } = error;
   return isErrorCode(code) ? { code, action: actionOf(code, configurationIn(status)) } : { code };

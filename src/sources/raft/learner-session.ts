@@ -1,14 +1,16 @@
+import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { backoffMs } from '../../base/util/backoff.ts';
-import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { RunContext } from '../../config/context.ts';
 import { acquireLearner } from '../../learner/membership/acquire-learner.ts';
 import { verifyFormerLearner } from '../../learner/membership/former-learner.ts';
 import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
 import { promotedLearnerError } from '../../learner/membership/learner-promoted.ts';
-import { removeLostLearner } from '../../learner/membership/remove-learner.ts';
+import {
+  pauseBeforeRejoining,
+  removeLostLearner,
+} from '../../learner/membership/remove-learner.ts';
 import { openSource, type SourceAccess } from '../../learner/membership/source-access.ts';
 import { holdLeases } from '../../mirror/guards/lease-hold.ts';
 import type { SourceSession, SourceStart } from '../../mirror/source/driver.ts';
@@ -20,8 +22,6 @@ import { type OpenLearner, RaftSource } from './raft-source.ts';
 import { checkReadyToJoin } from './ready-to-join.ts';
 
 const RETRY_MS = 2_000;
-/** Replacing the learner changes the source's membership, so repeated replacements back off. */
-const REPLACE_BACKOFF = { firstMs: 100, maxMs: 60_000 };
 
 export interface LearnerSessionOptions {
   /**
@@ -42,13 +42,13 @@ type AcquiredLearner = Pick<OpenLearner, 'membership' | 'storage' | 'source'>;
  * that the source was not restored from a backup, and hands a RaftSource to the pipeline.
  *
  * If the local log has lost entries that the learner acknowledged (LOG_LOST), the leader may never
- * resend them, so the session replaces the learner.
+ * resend them, so the session replaces the learner. It does the same after SNAPSHOT_STALLED.
  */
 export class LearnerSession implements SourceSession {
   readonly #context: RunContext;
   readonly #options: LearnerSessionOptions;
   #feed: LogFeed | undefined;
-  /** A learner that cannot be resumed because its log is lost. */
+  /** A learner that cannot be resumed; see `needsNewLearner`. */
   #lostLearner: bigint | undefined;
   #replacements = 0;
 
@@ -85,17 +85,17 @@ export class LearnerSession implements SourceSession {
     this.#options.activePeriod?.caughtUp();
   }
 
-  /** A learner whose log is lost cannot be resumed. With --join it is replaced. */
+  /** With --join, replaces a learner that cannot be resumed. */
   async recover(error: SyncerError): Promise<boolean> {
     const { config, errors } = this.#context;
     const { activePeriod, signal } = this.#options;
-    if (error.code !== 'LOG_LOST' || !config.join) return false;
+    if (!(needsNewLearner(error.code) && config.join)) return false;
     errors.report(error);
     this.#lostLearner = (await config.dataDir.identity.read())?.memberId;
     // Under --ha the next `acquire` removes it, as the learner record at the destination dictates.
     if (activePeriod === undefined) await removeLostLearner(this.#context, signal, this.#noteError);
     this.#replacements += 1;
-    await pause(Math.random() * backoffMs(this.#replacements, REPLACE_BACKOFF), signal);
+    await pauseBeforeRejoining(this.#replacements, signal);
     return true;
   }
 

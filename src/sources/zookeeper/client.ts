@@ -197,8 +197,8 @@ export class ZooKeeperClient {
    * Waits until the server, which may lag behind its leader, has applied everything committed
    * before this call.
    */
-  async sync(): Promise<void> {
-    await this.#request({ type: Op.Sync, verb: 'sync', path: ROOT }, () => true);
+  async sync(path: ByteString = ROOT): Promise<void> {
+    await this.#request({ type: Op.Sync, verb: 'sync', path }, () => true);
   }
 
   /** Returns undefined if the node does not exist. */

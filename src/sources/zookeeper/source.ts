@@ -3,6 +3,7 @@ import type { Source } from '../../mirror/source/source.ts';
 import { checkWithEnsemble } from './check/ensemble-check.ts';
 import { openOfflineEnsemble } from './offline-source.ts';
 import { identifyEnsemble, openZooKeeper } from './open-zookeeper.ts';
+import { zookeeperProbes } from './path-probes.ts';
 import { isEnsembleAnswering, zookeeperPreflight } from './preflight.ts';
 
 /* --source=zookeeper: follows an ensemble as an observer, or as a client. Read zookeeper-source.ts first. */
@@ -13,4 +14,5 @@ export const zookeeperSource: Source = {
   createDriver: context => new IndependentDriver(context, openZooKeeper),
   openOffline: openOfflineEnsemble,
   check: checkWithEnsemble,
+  pathProbes: zookeeperProbes,
 };

@@ -5,7 +5,11 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { type StepDownAnswer, StepDownRequester, stepDownRoute } from '../../../src/mirror/ha/step-down-requester.ts';
+import {
+  type StepDownAnswer,
+  StepDownRequester,
+  stepDownRoute,
+} from '../../../src/mirror/ha/step-down-requester.ts';
 import { HttpServer } from '../../../src/server/http/server.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';

@@ -7,7 +7,9 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { loadConfig } from '../../../src/config/load.ts';
+import type { Entry, Message } from '../../../src/etcd/wire/types.ts';
 import type { SourceLink } from '../../../src/learner/node/source-link.ts';
+import { Proposals } from '../../../src/raft/proposals.ts';
 import { VirtualMemberRoutes } from '../../../src/replica/peer/routes.ts';
 import { Forwarder } from '../../../src/replica/requests/forwarder.ts';
 import { checkForwarding } from '../../../src/replica/requests/preflight.ts';
@@ -61,6 +63,46 @@ test('keepalives that keep failing are a problem until one succeeds', async () =
   expect(report.mock.calls).toMatchObject([[{ code: 'STANDBY_KEEPALIVES' }]]);
   status = 200;
   await keepAlive();
+  expect(forwarder.problems).toEqual([]);
+});
+
+test('a write that the leader does not append is a problem until another one arrives', async () => {
+  useFakeClock();
+  const report = vi.fn();
+  const proposed: Entry[] = [];
+  const learner = { leader: 1n, proposals: new Proposals(9n, () => 1n) };
+  const link = {
+    learner,
+    members: [],
+    versions: [],
+    hasLeaderContact: true,
+    transport: { hasRoomFor: () => true },
+    node: { propose: ({ entries }: Message) => proposed.push(...entries) > 0 },
+  };
+  const forwarder = new Forwarder({
+    link: link as unknown as SourceLink,
+    http: { urlOf: vi.fn(), post: vi.fn() },
+    forwardsWrites: true,
+    hasSource: () => true,
+    report,
+  });
+  const problemsAfter = async (id: number, arrives: boolean): Promise<number> => {
+    // InternalRaftRequest { 1 ID }
+    expect(forwarder.write(Uint8Array.of(0x08, id))).toBe(true);
+    if (arrives) forwarder.appended(proposed.slice(-1));
+    await vi.advanceTimersByTimeAsync(3_000);
+    return forwarder.problems.length;
+  };
+  expect(await problemsAfter(1, true)).toBe(0);
+  expect(await problemsAfter(2, false)).toBe(1);
+  expect(await problemsAfter(3, false)).toBe(1);
+  expect(report.mock.calls).toMatchObject([[{ code: 'STANDBY_KEEPALIVES' }]]);
+  expect(await problemsAfter(4, true)).toBe(0);
+
+  // An election loses writes at every member.
+  forwarder.write(Uint8Array.of(0x08, 5));
+  learner.leader = 2n;
+  await vi.advanceTimersByTimeAsync(3_000);
   expect(forwarder.problems).toEqual([]);
 });
 

@@ -207,8 +207,8 @@ groups:
       - alert: EtcdSyncerSeatTrouble
         # increase() misses a counter that first appears at 1, so the second clause matches new series.
         expr: |
-          increase(etcd_syncer_errors_total{job="etcd-syncer",code=~"SEAT_STOLEN|PEER_FORGED|PEER_NOT_DIALED|SNAPSHOT_REFUSED|SNAPSHOT_ROUNDS|SOURCE_SPACE|LOG_LOST|TLS_PEER_REFUSED"}[15m]) > 0
-          or (etcd_syncer_errors_total{job="etcd-syncer",code=~"SEAT_STOLEN|PEER_FORGED|PEER_NOT_DIALED|SNAPSHOT_REFUSED|SNAPSHOT_ROUNDS|SOURCE_SPACE|LOG_LOST|TLS_PEER_REFUSED"} > 0
+          increase(etcd_syncer_errors_total{job="etcd-syncer",code=~"SEAT_STOLEN|PEER_FORGED|PEER_NOT_DIALED|SNAPSHOT_STALLED|SNAPSHOT_REFUSED|SNAPSHOT_ROUNDS|SOURCE_SPACE|LOG_LOST|TLS_PEER_REFUSED"}[15m]) > 0
+          or (etcd_syncer_errors_total{job="etcd-syncer",code=~"SEAT_STOLEN|PEER_FORGED|PEER_NOT_DIALED|SNAPSHOT_STALLED|SNAPSHOT_REFUSED|SNAPSHOT_ROUNDS|SOURCE_SPACE|LOG_LOST|TLS_PEER_REFUSED"} > 0
             unless etcd_syncer_errors_total{job="etcd-syncer"} offset 15m)
         labels: { severity: warning }
         annotations:

@@ -1,7 +1,7 @@
 import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
-/** DNS and TLS errors on connections to the source, the destination or another etcd-syncer instance. */
+/** DNS, TLS and MTU errors on connections to either cluster, or to another etcd-syncer instance. */
 export const CONNECTION_ERRORS = {
   DNS_FAILED: {
     what: 'A host name could not be looked up.',
@@ -49,6 +49,14 @@ export const CONNECTION_ERRORS = {
     action:
       'Change the URL in the message from http:// to https://, or the reverse, and restart etcd-syncer. `etcd-syncer config` shows where each URL is set.',
     effect: 'retried',
+    appliesTo: APPLIES.always,
+  },
+  MTU_BLACK_HOLE: {
+    what: 'Small messages to and from a server get through, but large ones hang. Replication stalls at the first large value or snapshot.',
+    why: 'A link on the way, often a VPN or a tunnel, has a lower MTU than the hosts. It drops their full-sized packets, and the ICMP messages that would tell them so do not arrive.',
+    action:
+      'Find the largest packet that gets through: from etcd-syncer\'s host, lower the size in `ping -M do -s 1472 HOST` until it is answered, and add 28. Set the MTU of this host\'s interface or route to that, or have the gateways clamp the TCP MSS to 40 less. Letting ICMP "fragmentation needed" and "packet too big" through the firewalls also works. Confirm with `etcd-syncer preflight`. Leave etcd-syncer running: it resumes by itself.',
+    effect: 'reported',
     appliesTo: APPLIES.always,
   },
 } as const satisfies ErrorSection;

@@ -68,6 +68,16 @@ export const LEARNER_ERRORS = {
       'etcd-syncer keeps running. With a source on 3.6 or later, it replicates nothing until it has rejoined or the leader has changed',
     appliesTo: APPLIES.learner,
   },
+  SNAPSHOT_STALLED: {
+    what: "The source's leader is sending a snapshot on a connection that is dead, and sends nothing else until it notices.",
+    why: 'A firewall or a NAT gateway has dropped the connection silently, and etcd sets no timeout for it. The leader waits for up to 15 minutes. Meanwhile it does not compact its raft log, so its memory grows.',
+    action:
+      'With --join and --source-endpoints, no action is needed: etcd-syncer replaces its learner (non-voting member), which makes the leader start again. Otherwise restart it with these options, or run `etcdctl move-leader` at the source. If the error repeats, look for a firewall that limits how long a connection may last.',
+    effect: 'reported',
+    effectText:
+      'etcd-syncer keeps running. It replicates nothing until it has rejoined, or the leader has changed or given up',
+    appliesTo: APPLIES.learner,
+  },
   PUBLISH_REFUSED: {
     what: '--publish-name is postponed, so `etcdctl member list` at the source still shows etcd-syncer as unstarted.',
     why: 'A member of the source does not respond, or an upgrade, downgrade or membership change is in progress; the message says which. Publishing the name now could crash a member that runs a different minor version.',
@@ -85,3 +95,8 @@ export const LEARNER_ERRORS = {
     appliesTo: APPLIES.learner,
   },
 } as const satisfies ErrorSection;
+
+/** True if the leader will send this learner no more entries, but would serve a new one. */
+export function needsNewLearner(code: string): boolean {
+  return code === 'LOG_LOST' || code === 'SNAPSHOT_STALLED';
+}

@@ -239,7 +239,7 @@ export const LOCAL_ERRORS = {
     what: 'The source is ahead, and the destination has made no progress for 20 s (2 min during a snapshot).',
     why: 'Either the changes do not arrive from the source, or the destination does not confirm them. The message says which, and names the last error.',
     action:
-      'Take the latest other error code from `etcd-syncer status`, and follow `etcd-syncer explain CODE`. If there is none, test both sides with `etcd-syncer preflight`. Leave etcd-syncer running: it resumes by itself once the cause is fixed. A failover now would lose the missing changes.',
+      'Take the latest other error code from `etcd-syncer status`, and follow `etcd-syncer explain CODE`. If there is none, test both sides with `etcd-syncer preflight`, which also finds an MTU black hole (at ZooKeeper, only with --source-client-endpoints). Leave etcd-syncer running: it resumes by itself once the cause is fixed. A failover now would lose the missing changes.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },

@@ -158,8 +158,8 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_KEEPALIVES: {
-    what: "etcd-syncer cannot forward keepalives to the source's leader. The leases of the standby's clients will expire.",
-    why: "A firewall blocks new connections to the leader's peer URLs, or a proxy does not pass the path /leases.",
+    what: "etcd-syncer cannot forward keepalives or writes to the source's leader; the message says which. The leases of the standby's clients will expire, or their writes time out.",
+    why: "A firewall blocks new connections to the leader's peer URLs, a proxy does not pass the paths /leases and /raft, or the link to the source is overloaded.",
     action:
       'Make a peer URL of every source member reachable from etcd-syncer, or move the clients to the source.',
     effect: 'reported',

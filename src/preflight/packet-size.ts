@@ -1,0 +1,19 @@
+import { type Finding, failed, ok } from '../base/errors/finding.ts';
+import { type PathProbe, probePaths } from '../base/net/black-hole.ts';
+import type { SourcePreflightOptions } from './options.ts';
+
+/**
+ * Checks the paths to these servers for an MTU black hole. Unreachable servers are left to other
+ * checks. `run` skips this, and probes the paths whenever replication is failing.
+ */
+export async function checkPacketSize(
+  check: string,
+  probes: readonly PathProbe[],
+  { isStandalone, signal }: SourcePreflightOptions,
+): Promise<readonly Finding[]> {
+  if (!isStandalone) return [];
+  const { clear, error } = await probePaths(probes, signal);
+  if (error !== undefined) return [failed(check, error.code, error.message)];
+  if (clear === 0) return [];
+  return [ok(check, `large messages get through (addresses tested: ${clear})`)];
+}
