@@ -40,6 +40,7 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
     destination: {
       cluster_id: client.clusterId?.toString(16),
       endpoint: client.endpoint,
+      preferred_endpoint: client.preferredEndpoint,
       revision: writer.revision,
       revision_state: revisionVerdictOf(pipeline)?.state,
       leases: leases.size,

@@ -5,7 +5,7 @@ import type { SourceIdentity } from '../base/model/source-identity.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { formatBytes } from '../base/util/units.ts';
-import { peerFilesOf, standbyFilesOf } from '../config/load.ts';
+import { peerFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { standbyAdvertiseUrls } from '../config/own-urls.ts';
 import { assumedQuota } from '../download/transfer-limit.ts';
@@ -38,7 +38,7 @@ import {
 } from './cluster/versions.ts';
 import { withStandbyPeers } from './membership/locate-standby.ts';
 import { checkListenUrls } from './peer/listen-check.ts';
-import { openPeerClient } from './peer/peer-client.ts';
+import { openPeerClient, standbyPeerSettings } from './peer/peer-client.ts';
 import { directedConfig, readKnownClusters, virtualFlagPrefix } from './records/direction.ts';
 import { readRecordedClusters, readRecordSummary } from './records/leader-record.ts';
 import { NO_SWITCHOVER, switchoverFile } from './records/switchover-record.ts';
@@ -94,7 +94,7 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
 async function listNetwork(options: SourcePreflightOptions): Promise<readonly Finding[]> {
   const { config, logger } = options;
   using source = await openSource(options);
-  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  using peers = await openPeerClient(standbyPeerSettings(config), logger);
   const views = await Promise.allSettled([
     describeSource(config, source),
     Promise.any(config.standbyPeers.map(url => fetchMembers(peers.http, url))),
@@ -112,7 +112,7 @@ async function* checkStandby(
 ): AsyncGenerator<Finding> {
   const { config, logger, signal, isStandalone } = options;
   using source = await openSource(options);
-  const peers = await openPeerClient(standbyFilesOf(config), logger);
+  const peers = await openPeerClient(standbyPeerSettings(config), logger);
   const { http, tls } = peers;
   const close = (): void => {
     for (const part of [source, http, tls]) part.close();

@@ -26,7 +26,7 @@ export interface DestinationAccess extends Disposable {
 export async function openStandbyClient(context: Context): Promise<DestinationAccess> {
   const { config, logger } = await withStandbyPeers(context);
   const peerTls = await TlsSource.open(standbyFilesOf(config), logger);
-  const http = new PeerHttp(peerTls);
+  const http = new PeerHttp(peerTls, () => config.standbyPeers);
   const opened: Disposable[] = [];
   const close = (): void => {
     for (const part of opened) part[Symbol.dispose]();

@@ -1,6 +1,6 @@
 import type { Member } from '../base/model/changes.ts';
 import { repeat } from '../base/util/pause.ts';
-import { fetchMembers } from './discovery.ts';
+import { type ClusterView, fetchMembers } from './discovery.ts';
 import type { PeerHttp } from './peer-http.ts';
 import type { PeerMember } from './types.ts';
 
@@ -43,17 +43,23 @@ export class MembersPoll {
   async poll(): Promise<void> {
     const { peers, findPeers, onMembers } = this.#options;
     const members =
-      (await this.#fetchFromAny(peers().flatMap(peer => peer.peerUrls))) ??
+      (await this.#fetchFromAny(peers())) ??
       (await this.#fetchFromAny(await findPeers().catch(() => [])));
     // The poller may have been stopped while the request was in flight.
     if (members !== undefined && !this.#abort.signal.aborted) onMembers(members);
   }
 
-  async #fetchFromAny(urls: readonly string[]): Promise<readonly Member[] | undefined> {
-    for (const url of urls) {
-      const view = await fetchMembers(this.#options.http, url).catch(() => undefined);
+  /** @param targets members, or the URLs of unknown members */
+  async #fetchFromAny(
+    targets: readonly (PeerMember | string)[],
+  ): Promise<readonly Member[] | undefined> {
+    const { http, clusterId } = this.#options;
+    const fetchFrom = async (target: PeerMember | string): Promise<ClusterView> =>
+      fetchMembers(http, typeof target === 'string' ? target : await http.urlOf(target, clusterId));
+    for (const target of targets) {
+      const view = await fetchFrom(target).catch(() => undefined);
       // The address may now belong to another cluster.
-      if (view?.clusterId === this.#options.clusterId) return view.members;
+      if (view?.clusterId === clusterId) return view.members;
     }
     return undefined;
   }

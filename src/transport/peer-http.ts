@@ -9,10 +9,11 @@ import { pipeline } from 'node:stream/promises';
 import { type ConnectionOptions, createSecureContext } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
-import type { Member } from '../base/model/changes.ts';
 import { lookup } from '../base/net/lookup.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
-import type { TransportIdentity } from './types.ts';
+import { MemberPaths } from './member-paths.ts';
+import { PeerDirectory } from './peer-directory.ts';
+import type { PeerMember, PeerResponse, TransportIdentity } from './types.ts';
 
 /** Timeout for a short request. For a stream it covers only connecting and the response headers. */
 const DIAL_TIMEOUT_MS = 5_000;
@@ -24,12 +25,6 @@ const UPLOAD_IDLE_MS = 60_000;
 const MIN_BYTES_PER_MS = 64;
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
 
-interface PeerResponse {
-  readonly status: number;
-  readonly clusterId: string | undefined;
-  readonly body: Buffer;
-}
-
 /** etcd writes IDs in headers and paths as hex without leading zeros (types.ID). */
 export function formatId(id: bigint): string {
   return id.toString(16);
@@ -40,14 +35,15 @@ export function formatId(id: bigint): string {
  * thrown as PEER_UNREACHABLE, or as TLS_* if TLS is the cause.
  */
 export class PeerHttp {
+  readonly paths: MemberPaths;
   readonly #tls: TlsSource;
   #http = new HttpAgent({ keepAlive: true, timeout: IDLE_MS });
   #https: HttpsAgent | undefined;
   #tlsOptions: ConnectionOptions | undefined;
-  /** The URLs that `urlOf` has chosen. A failed request removes its URL. */
-  readonly #chosen = new Set<string>();
 
-  constructor(tls: TlsSource) {
+  /** @param configuredUrls returns the cluster's peer URLs from the options, best first */
+  constructor(tls: TlsSource, configuredUrls: () => readonly string[] = () => []) {
+    this.paths = new MemberPaths(new PeerDirectory(this, configuredUrls));
     this.#tls = tls;
     tls.onChange(() => {
       this.#https?.destroy();
@@ -57,29 +53,19 @@ export class PeerHttp {
   }
 
   close(): void {
+    this.paths.clear();
     this.#http.destroy();
     this.#https?.destroy();
   }
 
   /**
-   * Returns the peer URL at which a member can be reached. If it has several, they are probed in
-   * parallel, so that the caller's request is sent only once. Throws if none leads to its cluster.
+   * Returns the peer URL at which a member can be reached. If it has several, they are probed, so
+   * that the caller's request is sent only once. Throws if none leads to the member.
+   *
+   * @param clusterId the member's cluster, which later probes of this member verify too
    */
-  async urlOf({ id, peerUrls }: Pick<Member, 'id' | 'peerUrls'>): Promise<string> {
-    if (peerUrls.length <= 1) return peerUrls[0] ?? '';
-    const known = peerUrls.find(url => this.#chosen.has(url));
-    if (known !== undefined) return known;
-    const probe = async (url: string): Promise<string> => {
-      // From this host, a private address may lead to another cluster.
-      const { body } = await this.get(peerUrl(url, '/members'));
-      if (body.includes(`"id":${id},`)) return url;
-      throw unreachable(url, new Error(`it does not list member ${formatId(id)}`));
-    };
-    const url = await Promise.any(peerUrls.map(probe)).catch(({ errors }: AggregateError) => {
-      throw new SyncerError('PEER_UNREACHABLE', errors.map(errorText).join('; '));
-    });
-    this.#chosen.add(url);
-    return url;
+  urlOf(member: PeerMember, clusterId?: bigint): Promise<string> {
+    return this.paths.urlOf(member, clusterId);
   }
 
   /**
@@ -182,8 +168,7 @@ export class PeerHttp {
 
   /** Converts a failure to a SyncerError, with a TLS diagnosis if there is one. */
   async #explainError(url: string, error: unknown): Promise<SyncerError> {
-    for (const base of this.#chosen)
-      if (url.startsWith(peerUrl(base, '/'))) this.#chosen.delete(base);
+    this.paths.doubt(url);
     const found = await this.#tls.explain(new URL(url).origin, error);
     return found ?? unreachable(url, error);
   }

@@ -1,6 +1,7 @@
 import type { ServerResponse } from 'node:http';
 import type { Message } from '../etcd/wire/types.ts';
 import { AckLossDetector } from './ack-loss-detector.ts';
+import { DialSteering } from './dial-steering.ts';
 import { formatId } from './peer-http.ts';
 import { Poster } from './poster.ts';
 import { ServedStream } from './served-stream.ts';
@@ -23,6 +24,7 @@ interface PeerOptions
  */
 export class Peer {
   readonly member: PeerMember;
+  readonly steering: DialSteering;
   readonly #options: PeerOptions;
   readonly #readers: Record<StreamKind, StreamReader>;
   readonly #served: Partial<Record<StreamKind, ServedStream>> = {};
@@ -33,6 +35,7 @@ export class Peer {
   constructor(options: PeerOptions) {
     this.#options = options;
     this.member = options.member;
+    this.steering = new DialSteering(options.identity.peerUrls);
     this.#poster = new Poster(options);
     this.#readers = {
       msgapp: this.#createReader('msgapp'),
@@ -90,12 +93,22 @@ export class Peer {
     this.#options.onMessage(message);
   }
 
+  /** Makes the member dial again, if it uses a fallback path without need. */
+  steer(): void {
+    const { message } = this.#readers;
+    const isFirstPathUp = message.isOpen && message.preferredUrl === undefined;
+    if (this.steering.isDue(isFirstPathUp && !!this.#served.message, performance.now()))
+      this.#closeServedStreams();
+  }
+
   status(version: string | undefined): PeerStatus {
     const { msgapp, message } = this.#readers;
     const heardMs = Math.max(msgapp.heardMs ?? 0, message.heardMs ?? 0);
     return {
       id: this.member.id,
-      url: this.member.peerUrls[0] ?? '',
+      url: msgapp.url,
+      preferredUrl: msgapp.preferredUrl,
+      dialsFallbackUrl: this.#served.message && this.steering.fallbackUrl,
       version,
       msgappStream: msgapp.isOpen,
       messageStream: message.isOpen,

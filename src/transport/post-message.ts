@@ -17,7 +17,7 @@ export async function postMessage(
   member: PeerMember,
   message: Message,
 ): Promise<void> {
-  const url = peerUrl(await http.urlOf(member), '/raft');
+  const url = peerUrl(await http.urlOf(member, sender.clusterId), '/raft');
   const headers = peerHeaders({ ...sender, memberId: message.from }, PEER_VERSION);
   const { status } = await http.post(url, headers, encodeMessage(message));
   if (status !== 204)

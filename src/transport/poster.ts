@@ -73,7 +73,7 @@ export class Poster {
   /** The message stays in the queue until the URL is known, so that `clear` still withdraws it. */
   async #postNext(lane: Lane): Promise<void> {
     const { http, identity, member, version } = this.#options;
-    const base = await http.urlOf(member).catch((error: unknown) => {
+    const base = await http.urlOf(member, identity.clusterId).catch((error: unknown) => {
       this.#queue.take(lane);
       throw error;
     });

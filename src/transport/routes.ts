@@ -38,6 +38,8 @@ interface RoutesOptions {
    * the returned function when the request ends.
    */
   readonly protectSocket: (socket: Socket) => () => void;
+  /** False if the member should try the next advertised URL. */
+  readonly admitsStream: (id: bigint, request: IncomingMessage) => boolean;
   readonly onStream: (id: bigint, kind: StreamKind, response: ServerResponse) => void;
   readonly onMessage: (message: Message) => void;
   readonly onSnapshot: (message: Message, file: string) => Promise<void>;
@@ -123,7 +125,7 @@ export class Routes {
     kind: StreamKind,
     hex: string,
   ): void {
-    const { identity, isPeer, onStream, versions } = this.#options;
+    const { identity, isPeer, admitsStream, onStream, versions } = this.#options;
     const id = BigInt(`0x${hex}`);
     const version = versions.serverVersion;
     if (request.method !== 'GET') this.#refuse(response, 405, 'Method Not Allowed');
@@ -133,6 +135,7 @@ export class Routes {
       this.#refuse(response, 412, 'to field mismatch');
     else if (version === undefined)
       this.#refuse(response, 503, 'version of the cluster is not known yet');
+    else if (!admitsStream(id, request)) this.#refuse(response, 503, 'use another peer URL');
     else {
       this.#protect(request, response);
       response.writeHead(200, {

@@ -84,7 +84,8 @@ export class StreamReader {
   readonly #abort = new AbortController();
   readonly #reported = new Set<string>();
   #isOpen = false;
-  #urlIndex = 0;
+  #isOnFallback = false;
+  #url: string | undefined;
   #quickRedials = 0;
   #givesWayUntilMs = 0;
   #lastError: string | undefined;
@@ -96,6 +97,17 @@ export class StreamReader {
 
   get isOpen(): boolean {
     return this.#isOpen;
+  }
+
+  /** The URL of the open stream, or else the one that was dialed last. */
+  get url(): string {
+    return this.#url ?? this.#options.member.peerUrls[0] ?? '';
+  }
+
+  /** The member's best URL, while the stream is open on another. */
+  get preferredUrl(): string | undefined {
+    const { http, member } = this.#options;
+    return this.#isOpen ? http.paths.preferredTo(member, this.url) : undefined;
   }
 
   get lastError(): string | undefined {
@@ -129,19 +141,19 @@ export class StreamReader {
   /** Returns the response's status once it has ended; undefined if there was no response. */
   async #dial(signal: AbortSignal): Promise<number | undefined> {
     const { http, identity, kind, member, version, stats } = this.#options;
-    const base = member.peerUrls[this.#urlIndex % member.peerUrls.length] ?? '';
-    const url = peerUrl(base, `/raft/stream/${kind}/${formatId(identity.memberId)}`);
+    const path = `/raft/stream/${kind}/${formatId(identity.memberId)}`;
     const headers = { ...peerHeaders(identity, version()), 'X-Raft-To': formatId(member.id) };
     stats.dials += 1;
     try {
-      const response = await http.stream(url, headers, signal);
+      this.#url = await http.urlOf(member, identity.clusterId);
+      signal.throwIfAborted();
+      const response = await http.stream(peerUrl(this.#url, path), headers, signal);
       if (response.statusCode === 200) await this.#read(response);
       else this.#onRefused(response.statusCode ?? 0, await readErrorBody(response));
       return response.statusCode;
     } catch (cause) {
       const { code, message } = toSyncerError(cause);
       this.#reportFailure(code, message);
-      this.#urlIndex += 1;
       return undefined;
     }
   }
@@ -149,7 +161,15 @@ export class StreamReader {
   async #read(response: IncomingMessage): Promise<void> {
     const { kind, isCongested, onPartialAppend, onOpened, onVersion, onLost, onTimeout, stats } =
       this.#options;
+    const { http, member } = this.#options;
     const openedMs = performance.now();
+    let hasMoved = false;
+    const unsubscribe = http.paths.onChange((id, url) => {
+      if (id !== member.id || url === this.url) return;
+      hasMoved = true;
+      response.destroy();
+    });
+    this.#logPath();
     this.#isOpen = true;
     this.#lastError = undefined;
     this.#reported.clear();
@@ -162,6 +182,7 @@ export class StreamReader {
     // into the body.
     response.socket.on('data', (chunk: Buffer) => chunk.fill(0));
     response.socket.setTimeout(READ_TIMEOUT_MS, () => {
+      http.paths.avoid(member, this.url);
       onTimeout();
       response.destroy(new Error(`no data received for ${READ_TIMEOUT_MS} ms`));
     });
@@ -189,13 +210,26 @@ export class StreamReader {
         this.#givesWayUntilMs = performance.now() + GIVE_WAY_MS;
       this.#reportFailure('PEER_UNREACHABLE', 'closed by the member');
     } catch (error) {
-      this.#reportFailure('PEER_UNREACHABLE', errorText(error));
+      if (!hasMoved) this.#reportFailure('PEER_UNREACHABLE', errorText(error));
     } finally {
+      unsubscribe();
       response.destroy();
       this.#isOpen = false;
       stats.lostStreams += 1;
       onLost(performance.now() - openedMs);
     }
+  }
+
+  /** Every member has a message stream, so only that one logs. */
+  #logPath(): void {
+    const { kind, http, member, logger } = this.#options;
+    const [url, preferred] = [this.url, http.paths.preferredTo(member, this.url)];
+    if (kind !== 'message' || this.#isOnFallback === (preferred !== undefined)) return;
+    this.#isOnFallback = preferred !== undefined;
+    const peer = formatId(member.id);
+    if (this.#isOnFallback)
+      logger.warn({ peer, url, preferred }, 'using a fallback path to a member');
+    else logger.info({ peer, url }, 'returned to the preferred path to a member');
   }
 
   #createParser(): MessageParser | MsgAppParser {
@@ -214,8 +248,10 @@ export class StreamReader {
 
   #onRefused(status: number, body: string): void {
     const code = peerErrorCode(status, body);
-    // Try the member's next URL, since this address may belong to another server.
-    this.#urlIndex += 1;
+    const { http, member } = this.#options;
+    // The address may belong to another server. A member that just lags says that it lacks the sender.
+    if (!body.includes('sender not found'))
+      http.paths.avoid(member, this.url, body.includes('to field mismatch'));
     this.#reportFailure(code, `status ${status}: ${body.trim()}`);
     if (code !== 'PEER_REMOVED') return;
     // Removal is permanent: an ID is never reused.

@@ -5,6 +5,7 @@ import type { TlsSource } from '../base/tls/tls.ts';
 import { retry } from '../base/util/retry.ts';
 import type { Message } from '../etcd/wire/types.ts';
 import { ALL_PEERS, type AllowedPeers } from './allowed-peers.ts';
+import { STEERING_INTERVAL_MS } from './dial-steering.ts';
 import { STRAGGLER_MS } from './discovery.ts';
 import { DuplicateIdDetector } from './duplicate-id-detector.ts';
 import { MembersPoll } from './members-poll.ts';
@@ -70,13 +71,14 @@ export class Transport {
   #running = false;
   #isDialed = false;
   #dialTimer: NodeJS.Timeout | undefined;
+  #steeringTimer: NodeJS.Timeout | undefined;
 
   constructor(options: TransportOptions) {
     this.#options = options;
     this.#limits = { ...DEFAULT_LIMITS, ...options.limits };
     const { http, tls, logger, events, identity, snapshotDir } = options;
     const members = (): PeerMember[] => [...this.#peers.values()].map(peer => peer.member);
-    this.#versions = new VersionCache(http, members, events);
+    this.#versions = new VersionCache(http, members, events, identity.clusterId);
     this.#members = new MembersPoll({
       http,
       clusterId: identity.clusterId,
@@ -96,6 +98,8 @@ export class Transport {
       snapshotDir,
       terms: this.#terms,
       isPeer: id => this.#peers.has(id),
+      admitsStream: (id, request) =>
+        this.#peers.get(id)?.steering.admits(request, performance.now()) === true,
       protectSocket: socket => connections.protect(socket),
       onStream: (id, kind, response) => {
         this.#isDialed = true;
@@ -170,6 +174,9 @@ export class Transport {
     this.#dialTimer = setTimeout(() => {
       if (!this.#isDialed) this.#options.events.onNotDialed();
     }, NOT_DIALED_TIMEOUT_MS);
+    this.#steeringTimer = setInterval(() => {
+      for (const peer of this.#peers.values()) peer.steer();
+    }, STEERING_INTERVAL_MS).unref();
     // Both run until stopped and handle their own errors.
     void this.#versions.run();
     void this.#members.run();
@@ -217,6 +224,7 @@ export class Transport {
   async stop(): Promise<void> {
     this.#running = false;
     clearTimeout(this.#dialTimer);
+    clearInterval(this.#steeringTimer);
     this.#versions.stop();
     this.#members.stop();
     this.#terms.stop();

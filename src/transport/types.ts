@@ -9,6 +9,18 @@ export interface PeerMember {
   readonly peerUrls: readonly string[];
 }
 
+export interface PeerResponse {
+  readonly status: number;
+  readonly clusterId: string | undefined;
+  readonly body: Buffer;
+}
+
+/** The part of `PeerHttp` that is needed to find a member's URL. */
+export interface PeerRequests {
+  get(url: string, headers?: Record<string, string>): Promise<PeerResponse>;
+  post(url: string, headers: Record<string, string>, body: Uint8Array): Promise<PeerResponse>;
+}
+
 /**
  * The two kinds of stream between members (etcd rafthttp streamTypeMsgAppV2, streamTypeMessage).
  */
@@ -131,7 +143,10 @@ export interface TransportStats {
 /** State of one peer, for status. */
 export interface PeerStatus {
   readonly id: bigint;
+  /** The URL in use, or else the one that was tried last. */
   readonly url: string;
+  readonly preferredUrl: string | undefined;
+  readonly dialsFallbackUrl: string | undefined;
   readonly version: string | undefined;
   readonly msgappStream: boolean;
   readonly messageStream: boolean;

@@ -15,6 +15,7 @@ const SERVER_VERSION = /^\d{1,5}\.\d{1,5}\.\d{1,5}$/;
  */
 export class VersionCache {
   readonly #http: PeerHttp;
+  readonly #clusterId: bigint | undefined;
   readonly #peers: () => readonly PeerMember[];
   readonly #events: Pick<TransportEvents, 'onVersions'>;
   /** Each member's /version response. */
@@ -29,7 +30,9 @@ export class VersionCache {
     http: PeerHttp,
     peers: () => readonly PeerMember[],
     events: Pick<TransportEvents, 'onVersions'>,
+    clusterId?: bigint,
   ) {
+    this.#clusterId = clusterId;
     this.#http = http;
     this.#peers = peers;
     this.#events = events;
@@ -111,19 +114,17 @@ export class VersionCache {
    * back with.
    */
   async #fetchVersion(peer: PeerMember): Promise<void> {
-    for (const url of peer.peerUrls) {
-      const body = await this.#fetchBody(peerUrl(url, '/version'));
-      const server = serverVersion(body);
-      if (server === undefined) continue;
-      this.#bodies.set(peer.id, body);
-      this.#versions.set(peer.id, server);
-      return;
-    }
+    const body = await this.#fetchBody(peer);
+    const server = serverVersion(body);
+    if (server === undefined) return;
+    this.#bodies.set(peer.id, body);
+    this.#versions.set(peer.id, server);
   }
 
   /** Returns the response body, or '' if the request fails. */
-  async #fetchBody(url: string): Promise<string> {
+  async #fetchBody(peer: PeerMember): Promise<string> {
     try {
+      const url = peerUrl(await this.#http.urlOf(peer, this.#clusterId), '/version');
       const { status, body } = await this.#http.get(url);
       if (status === 200) return body.toString('utf8');
       this.#failure = `${url} returned status ${status}`;

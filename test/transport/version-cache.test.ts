@@ -9,7 +9,10 @@ test('ignores a version that arrives after the cache was stopped', async () => {
     answer = resolve;
   });
   const body = Buffer.from('{"etcdserver":"3.5.30","etcdcluster":"3.5.0"}');
-  const http = { get: () => responded.then(() => ({ status: 200, clusterId: '5', body })) };
+  const http = {
+    urlOf: async () => 'http://h1:2380',
+    get: () => responded.then(() => ({ status: 200, clusterId: '5', body })),
+  };
   const versions = new VersionCache(
     http as unknown as PeerHttp,
     () => [{ id: 1n, peerUrls: ['http://h1:2380'] }],

@@ -4,6 +4,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { clusterIdOf, clusterMismatch, notEtcd } from './cluster-identity.ts';
+import { EndpointPaths } from './endpoint-paths.ts';
 import { Endpoints, MAX_RECEIVE_BYTES, urlOf } from './endpoints.ts';
 import {
   type ClientSide,
@@ -27,7 +28,10 @@ export const HASH = 'Maintenance/Hash';
 const HASH_DEADLINE_MS = 120_000;
 
 export interface EtcdClientOptions {
+  /** In order of preference. */
   readonly endpoints: readonly string[];
+  /** The endpoint to start at. Defaults to the first. */
+  readonly initialEndpoint?: string;
   /** Closed with the client. */
   readonly tls: TlsSource | undefined;
   /** True if `tls` belongs to another client, which closes it. */
@@ -83,6 +87,7 @@ export class EtcdConnection {
   requiresLeader = true;
   readonly #options: EtcdClientOptions;
   readonly #endpoints: Endpoints;
+  readonly #paths: EndpointPaths;
   /** Empty while auth is disabled on the server. */
   #token: string | undefined;
   #authenticating: Promise<string> | undefined;
@@ -97,6 +102,12 @@ export class EtcdConnection {
   constructor(options: EtcdClientOptions) {
     this.#options = options;
     this.#endpoints = new Endpoints(options.endpoints, options.tls);
+    this.#endpoints.use(options.initialEndpoint ?? this.endpoint);
+    this.#paths = new EndpointPaths({
+      endpoints: this.#endpoints,
+      tls: options.tls,
+      headers: () => headersOf(this.#token ?? ''),
+    });
     this.#http2 = new Http2Calls(options.tls);
     options.tls?.onChange(() => this.#disconnect());
   }
@@ -124,6 +135,11 @@ export class EtcdConnection {
     return this.#endpoints.current;
   }
 
+  /** The first endpoint, while the one in use is on a fallback path. */
+  get preferredEndpoint(): string | undefined {
+    return this.#paths.preferred;
+  }
+
   /**
    * ID of the cluster that responded to the last transaction; undefined before the first response,
    * and always with `usesHttp2`.
@@ -135,6 +151,7 @@ export class EtcdConnection {
   /** Closes the connections and stops watching the certificate files. */
   close(): void {
     this.#isClosed = true;
+    this.#paths.close();
     this.#disconnect();
     if (this.#options.sharesTls !== true) this.#options.tls?.close();
   }
@@ -205,10 +222,7 @@ export class EtcdConnection {
    * and shares this client's certificates.
    */
   protected optionsWith(overrides: Partial<EtcdClientOptions>): EtcdClientOptions {
-    const all = this.#options.endpoints;
-    const at = all.indexOf(this.endpoint);
-    const endpoints = [...all.slice(at), ...all.slice(0, at)];
-    return { ...this.#options, endpoints, sharesTls: true, ...overrides };
+    return { ...this.#options, initialEndpoint: this.endpoint, sharesTls: true, ...overrides };
   }
 
   /**
@@ -455,8 +469,10 @@ export class EtcdConnection {
 
   /** Switches from a failed endpoint to the next one, unless another call has already done so. */
   failOver(failed: string): void {
+    const wasCurrent = failed === this.endpoint;
     this.#endpoints.failOver(failed);
     this.#endpoints.update(this.#options.endpoints);
+    if (wasCurrent) this.#paths.failedOver();
   }
 
   #disconnect(): void {

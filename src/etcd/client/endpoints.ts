@@ -47,6 +47,11 @@ export class Endpoints {
     this.#clients = endpoints.map(() => undefined);
   }
 
+  /** In order of preference. */
+  get all(): readonly string[] {
+    return this.#endpoints;
+  }
+
   /** The endpoint in use. */
   get current(): string {
     return this.#endpoints[this.#current] ?? '';
@@ -64,6 +69,14 @@ export class Endpoints {
     if (this.current !== failed) return;
     this.#closeCurrent();
     this.#current = (this.#current + 1) % this.#endpoints.length;
+  }
+
+  /** Switches to a listed endpoint. The calls in flight at the current one finish there. */
+  use(endpoint: string): void {
+    const next = this.#endpoints.indexOf(endpoint);
+    if (next === -1 || next === this.#current) return;
+    this.#closeCurrent();
+    this.#current = next;
   }
 
   /** Replaces the list, if it has changed. The current endpoint stays in use if it is still listed. */

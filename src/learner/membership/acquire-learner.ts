@@ -6,7 +6,9 @@ import { identityOf } from '../../storage/data-dir/identity.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import { findLearner, type LearnerMembership } from './learner-member.ts';
 import { promotedLearnerError } from './learner-promoted.ts';
+import { removeMovedLearner } from './moved-learner.ts';
 import type { SourceAccess } from './source-access.ts';
+import { hasUrl } from './source-members.ts';
 
 interface AcquireLearnerOptions {
   readonly signal: AbortSignal;
@@ -58,7 +60,10 @@ export async function acquireLearner(
     logger,
   };
   const membership = await retry(
-    () => findLearner({ ...options, sourcePeers: config.sourcePeers }),
+    async () => {
+      if (storedIdentity !== undefined) await removeMovedLearner(options, storedIdentity);
+      return await findLearner({ ...options, sourcePeers: config.sourcePeers });
+    },
     {
       logger,
       signal,
@@ -67,6 +72,13 @@ export async function acquireLearner(
       onRetry,
     },
   );
+  const unlisted = options.advertiseUrls.filter(url => !hasUrl(membership.peerUrls, url));
+  if (unlisted.length > 0) {
+    logger.warn(
+      { urls: unlisted },
+      'the source does not list these peer URLs of the learner, and will not dial them: start with --join to add them',
+    );
+  }
   if (storedIdentity !== undefined && storedIdentity.memberId !== membership.memberId) {
     logger.warn(
       { before: storedIdentity.memberId.toString(16), now: membership.memberId.toString(16) },

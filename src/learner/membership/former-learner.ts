@@ -1,6 +1,5 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
-import { dialedMembers } from '../../transport/dialed-members.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { peerHeaders, peerUrl } from '../../transport/peer-http.ts';
@@ -14,8 +13,6 @@ const RECHECK_MS = 5_000;
 
 interface FormerLearnerOptions {
   readonly http: PeerHttp;
-  /** --source-peers */
-  readonly sourcePeers: readonly string[];
   /** The current learner. */
   readonly membership: LearnerMembership;
   /** Member ID of the earlier learner through which the standby received its data. */
@@ -43,16 +40,14 @@ export async function verifyFormerLearner(options: FormerLearnerOptions): Promis
 /**
  * Returns true if any member knows the former learner, or if none of those that answer denies it.
  */
-async function isKnown({
-  http,
-  sourcePeers,
-  membership,
-  formerId,
-}: FormerLearnerOptions): Promise<boolean> {
+async function isKnown({ http, membership, formerId }: FormerLearnerOptions): Promise<boolean> {
   const { clusterId, memberId: laterMemberId } = membership;
-  const urls = dialedMembers(membership.others, sourcePeers).flatMap(({ peerUrls }) => peerUrls);
-  const requests = urls.map(url =>
-    knowsMember(http, url, { clusterId, memberId: formerId, laterMemberId }),
+  const requests = membership.others.map(async member =>
+    knowsMember(http, await http.urlOf(member, clusterId), {
+      clusterId,
+      memberId: formerId,
+      laterMemberId,
+    }),
   );
   // One confirmation is enough. Other members may be down, and would take a long time to fail.
   const confirmations = requests.map(async answer => {

@@ -6,7 +6,6 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { encodeAddition } from '../../etcd/wire/conf-change.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
-import { dialedMembers } from '../../transport/dialed-members.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { postMessage, proposalTo } from '../../transport/post-message.ts';
@@ -55,16 +54,13 @@ export async function joinSource(options: JoinOptions): Promise<bigint> {
 export async function requireReachableMember(
   http: PeerHttp,
   members: readonly Member[],
-  sourcePeers: readonly string[],
 ): Promise<void> {
-  const urls = dialedMembers(members, sourcePeers).flatMap(({ isLearner, peerUrls }) =>
-    isLearner ? [] : peerUrls,
-  );
+  const voters = members.filter(({ isLearner }) => !isLearner);
   try {
-    await Promise.any([...new Set(urls)].map(url => fetchMembers(http, url)));
+    await Promise.any(voters.map(async voter => await fetchMembers(http, await http.urlOf(voter))));
   } catch (cause) {
     const reasons = cause instanceof AggregateError ? cause.errors.map(errorText) : [];
-    const text = `the source is running, but no member answers at the URLs that the learner would dial: ${reasons.join('; ')}. The members' advertised host names must also resolve from this host, for example through /etc/hosts`;
+    const text = `the source is running, but no member answers at the URLs that the learner would dial: ${reasons.join('; ')}. Set --source-peers to addresses that reach the members from this host`;
     throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
   }
 }

@@ -84,8 +84,7 @@ export async function findLearner(options: FindLearnerOptions): Promise<LearnerM
     throw new SyncerError('CONFIG_INVALID', text);
   }
   // Without --source-peers the members have already answered at their advertised URLs.
-  if (sourcePeers.length > 0)
-    await requireReachableMember(http, views[0]?.members ?? [], sourcePeers);
+  if (sourcePeers.length > 0) await requireReachableMember(http, views[0]?.members ?? []);
   await options.beforeAdding?.(clusterOf(views));
   const id = await joinSource({ ...options, source });
   options.logger.info({ member_id: formatId(id) }, 'added a learner to the source');

@@ -75,9 +75,11 @@ export function planLearner(facts: LearnerFacts): LearnerPlan {
     member => member.peerUrls.length > 0 && member.peerUrls.every(url => hasUrl(pairUrls, url)),
   );
   for (const member of pairMembers) refuseEtcdServer(member);
-  const keep = pairMembers.find(
-    member => member.peerUrls.every(url => hasUrl(peerUrls, url)) && canResume(member.id, facts),
-  );
+  // A learner that lacks one of this instance's URLs is replaced, so that the members dial that too.
+  const isAtOwnUrls = (member: Member): boolean =>
+    member.peerUrls.every(url => hasUrl(peerUrls, url)) &&
+    (!member.isLearner || peerUrls.every(url => hasUrl(member.peerUrls, url)));
+  const keep = pairMembers.find(member => isAtOwnUrls(member) && canResume(member.id, facts));
   const others = pairMembers.filter(member => member.id !== keep?.id);
   const voter = others.find(member => !member.isLearner);
   if (voter !== undefined) {

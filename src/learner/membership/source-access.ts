@@ -46,7 +46,7 @@ export async function openSource(
   };
   try {
     const peerTls = await TlsSource.open(peerFilesOf(config), logger, onTlsError);
-    const http = new PeerHttp(peerTls);
+    const http = new PeerHttp(peerTls, () => config.sourcePeers);
     opened.push(peerTls, http);
     if (onTlsError !== undefined) watchPeerCertificate(config, peerTls, logger, onTlsError);
     const client = sourceEndpoints.length === 0 ? undefined : await openClient();

@@ -34,6 +34,12 @@ export function hasUrl(urls: readonly string[], url: string): boolean {
   return urls.some(candidate => canonical(candidate) === wanted);
 }
 
+/** Sorts `urls` as `order` lists them. Those that it lacks come last. */
+export function inOrderOf(order: readonly string[], urls: readonly string[]): string[] {
+  const rank = (url: string): number => [...order, url].findIndex(each => hasUrl([each], url));
+  return urls.toSorted((a, b) => rank(a) - rank(b));
+}
+
 function canonical(url: string): string {
   return URL.canParse(url) ? new URL(url).href : url;
 }

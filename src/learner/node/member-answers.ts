@@ -23,21 +23,16 @@ export interface NoAnswer {
   readonly failure: string;
 }
 
-/** Queries one member, trying each of its peer URLs in turn. */
 export async function askMember(
   http: PeerHttp,
   clusterId: bigint,
   member: Member,
 ): Promise<MemberAnswer | NoAnswer> {
-  let failure = 'it has no peer URL';
-  for (const url of member.peerUrls) {
-    try {
-      return await queryUrl(http, clusterId, member, url);
-    } catch (error) {
-      failure = errorText(error);
-    }
+  try {
+    return await queryUrl(http, clusterId, member, await http.urlOf(member, clusterId));
+  } catch (error) {
+    return { failure: errorText(error) };
   }
-  return { failure };
 }
 
 async function queryUrl(

@@ -6,6 +6,7 @@ import { probePaths } from '../../base/net/black-hole.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
+import { advertiseUrls } from '../../config/own-urls.ts';
 import { type Entry, MessageType } from '../../etcd/wire/types.ts';
 import { Learner } from '../../raft/learner.ts';
 import { etcdProbe } from '../../server/status/etcd-probes.ts';
@@ -15,11 +16,11 @@ import { identityOf } from '../../storage/data-dir/identity.ts';
 import type { VersionEra } from '../../storage/data-dir/known-versions.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { TimestampFile } from '../../storage/data-dir/timestamp-file.ts';
-import { dialedMembers } from '../../transport/dialed-members.ts';
 import { Transport } from '../../transport/transport.ts';
 import { waitForLearnerLoss } from '../membership/learner-loss.ts';
 import { findLearner, type LearnerMembership, peersOf } from '../membership/learner-member.ts';
 import type { SourceAccess } from '../membership/source-access.ts';
+import { inOrderOf } from '../membership/source-members.ts';
 import { hashPasswords } from './hash-passwords.ts';
 import { LearnerWatch } from './learner-watch.ts';
 import { askMember } from './member-answers.ts';
@@ -252,11 +253,6 @@ export class SourceLink {
     return this.#peers.others;
   }
 
-  /** The same members, for outbound connections: --source-peers precede their advertised URLs. */
-  get dialedMembers(): readonly Member[] {
-    return this.#dialed(this.members);
-  }
-
   /** True if a message has arrived within the source's election timeout. */
   get hasLeaderContact(): boolean {
     const timeoutMs = this.#context.config.sourceElectionTimeout * 1_000;
@@ -292,7 +288,7 @@ export class SourceLink {
     const { membership } = this.#options;
     await this.#versions.load();
     await this.node.start();
-    await this.transport.start(this.dialedMembers, signal);
+    await this.transport.start(this.members, signal);
     this.#updatePeers();
     if (membership.isVoter) this.#membershipWatch.handlePromoted();
     this.#publishing = this.publisher?.run(this.#options.signal);
@@ -391,7 +387,7 @@ export class SourceLink {
     const { config, logger } = this.#context;
     const { membership, source, signal, onFailed } = this.#options;
     const { name } = config;
-    const { memberId, clusterId, peerUrls: advertiseUrls } = membership;
+    const { memberId, clusterId, peerUrls } = membership;
     const sourceOptions = { http: source.http, source: source.client, clusterId };
     const lost = await waitForLearnerLoss({
       memberId,
@@ -399,7 +395,7 @@ export class SourceLink {
         findLearner({
           ...sourceOptions,
           sourcePeers: config.sourcePeers,
-          advertiseUrls,
+          advertiseUrls: peerUrls,
           name,
           join: false,
           signal,
@@ -413,12 +409,8 @@ export class SourceLink {
 
   #updatePeers(): void {
     const { others } = this.#peers;
-    this.transport.setPeers(this.#dialed(others));
+    this.transport.setPeers(others);
     this.#savingPeers = this.#savingPeers.then(() => this.#savePeers(others));
-  }
-
-  #dialed(others: readonly Member[]): readonly Member[] {
-    return dialedMembers(others, this.#context.config.sourcePeers);
   }
 
   /**
@@ -440,7 +432,8 @@ export class SourceLink {
     const { membership, source, storage } = this.#options;
     const lastContact = config.dataDir.lastContact;
     return new Transport({
-      identity: membership,
+      // etcd sorts the URLs, but the configured order says which one is preferred.
+      identity: { ...membership, peerUrls: inOrderOf(advertiseUrls(config), membership.peerUrls) },
       listenUrls: config.listenPeerUrls,
       snapshotDir: storage.snapshots.dir,
       http: source.http,

@@ -1,7 +1,6 @@
 import { mkdir } from 'node:fs/promises';
 import type { SyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
-import { standbyFilesOf } from '../../config/load.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import { identifyRaftSource, openSource } from '../../learner/membership/source-access.ts';
@@ -27,7 +26,7 @@ import {
   type State,
 } from '../core/role.ts';
 import type { DirectionStart, OpenSession } from '../operation/host.ts';
-import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { StandbyConnection } from '../peer/standby-connection.ts';
 import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts';
 import { readEndMarkers } from '../records/end-markers.ts';
@@ -195,7 +194,11 @@ export class Direction {
 
   async #openStandbyPeers(): Promise<PeerClient> {
     const { config, logger } = this.context;
-    this.#standbyPeers ??= await openPeerClient(standbyFilesOf(config), logger, this.#noteError);
+    this.#standbyPeers ??= await openPeerClient(
+      standbyPeerSettings(config),
+      logger,
+      this.#noteError,
+    );
     return this.#standbyPeers;
   }
 

@@ -60,7 +60,7 @@ export async function findStandby(
   const { dataDir } = config;
   // An instance may miss a promotion altogether.
   const knownId = seenId ?? (await readRecordedClusters(dataDir.standby))?.standby;
-  const http = new PeerHttp(tls);
+  const http = new PeerHttp(tls, () => config.standbyPeers);
   const read = (): Promise<StandbyCluster> =>
     discoverStandby(http, config.standbyPeers, sourceId, hasEndedReplication, knownId);
   const discover = async (): Promise<StandbyCluster> => {

@@ -35,11 +35,11 @@ interface HistoryCheck {
  * Retries while the source is unreachable. Throws SOURCE_HISTORY_DIVERGED.
  */
 export async function verifySourceHistory(
-  { config: { sourcePeers }, logger }: RunContext,
+  { logger }: RunContext,
   { source: { http }, learner: membership, formerId, signal, onRetry }: HistoryCheck,
 ): Promise<void> {
   if (formerId === undefined) return;
-  await retry(() => verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }), {
+  await retry(() => verifyFormerLearner({ http, membership, formerId, signal }), {
     logger,
     signal,
     what: 'check whether the source knows the previous learner',

@@ -1,5 +1,4 @@
 import { required } from '../../base/util/required.ts';
-import { peerFilesOf } from '../../config/load.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { FailbackStatus, SwitchoverAttempt } from '../../server/status/switchover-status.ts';
 import type { State } from '../core/role.ts';
@@ -7,7 +6,7 @@ import type { SwitchoverProgress } from '../core/switchover.ts';
 import { type FailbackStep, FailbackSteps, wasFenced } from '../failback/steps.ts';
 import { Attempt } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
-import { openPeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
 import { type SwitchoverStep, SwitchoverSteps } from '../switchover/steps.ts';
 
@@ -69,7 +68,7 @@ export class Operations {
   /** Returns once it has started. */
   async runSwitchover(plan: SwitchoverPlan, interrupted?: SwitchoverProgress): Promise<void> {
     const { config, logger } = this.#host.store.current;
-    const peers = await openPeerClient(peerFilesOf(config), logger);
+    const peers = await openPeerClient(sourcePeerSettings(config), logger);
     this.#switchover = new Attempt<SwitchoverStep, SwitchoverSteps>(this.#context, {
       create: signal => new SwitchoverSteps(this.#host, { plan, interrupted, peers, signal }),
       interrupted: interrupted?.step,

@@ -1,8 +1,7 @@
 import type { Context } from '../../config/context.ts';
-import { peerFilesOf } from '../../config/load.ts';
 import { ownMember } from '../../learner/membership/source-members.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { openPeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';
 import { learnerPortProblem, type PortInUse } from '../switchover/connections.ts';
@@ -24,7 +23,7 @@ export async function nextLearnerProblem(
   context: Context,
   { cluster, leader, inUse, signal }: NextLearnerOptions,
 ): Promise<string | undefined> {
-  using peers = await openPeerClient(peerFilesOf(context.config), context.logger);
+  using peers = await openPeerClient(sourcePeerSettings(context.config), context.logger);
   const ports = new PeerPorts(peers.http, cluster.clusterId, context.logger);
   const lists = await Promise.allSettled(cluster.real.map(member => ports.listAt(member)));
   const real = cluster.real.filter((_, i) => lists[i]?.status === 'fulfilled');

@@ -1,7 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Context } from '../../config/context.ts';
-import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { advertiseUrls, standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { openSourceClient } from '../../config/source-client.ts';
@@ -13,7 +12,7 @@ import type { PeerServer } from '../../transport/server.ts';
 import { isVirtual, requireDistinctIdSuffixes } from '../cluster/standby-cluster.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { failbackRefused } from '../core/role.ts';
-import { openPeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
@@ -83,8 +82,8 @@ export async function planFailback(
     throw failbackRefused(
       `${dataDir.standby} is missing or corrupt, so the clusters cannot be identified: under --ha, run this command on another instance`,
     );
-  using sourcePeers = await openPeerClient(peerFilesOf(config), logger);
-  using standbyPeers = await openPeerClient(standbyFilesOf(config), logger);
+  using sourcePeers = await openPeerClient(sourcePeerSettings(config), logger);
+  using standbyPeers = await openPeerClient(standbyPeerSettings(config), logger);
   const findSource = async (): Promise<ClusterView | undefined> => {
     const { http } = sourcePeers;
     const known = interrupted?.source.real.flatMap(({ peerUrls }) => peerUrls);

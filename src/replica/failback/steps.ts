@@ -2,13 +2,12 @@ import { mkdir, rm } from 'node:fs/promises';
 import type { Logger } from '../../base/logger.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import { peerFilesOf } from '../../config/load.ts';
 import type { SavedData } from '../../server/status/switchover-status.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { ReportedOperation } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
-import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, type PeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import type {
   PendingFailback,
   SwitchoverPlan,
@@ -75,7 +74,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     if (this.#options.pending.step === 'seeding') return;
     await this.#host.dispatch({ kind: 'failback-began' });
     const context = this.#host.store.current;
-    const peers = await openPeerClient(peerFilesOf(context.config), context.logger);
+    const peers = await openPeerClient(sourcePeerSettings(context.config), context.logger);
     this.#opened = { peers, source: new OldSource(context, this.plan, peers.http, peers.tls) };
   }
 

@@ -92,7 +92,7 @@ async function removeOtherLearners(
     if (await config.dataDir.promotedLearners.has(identity.memberId))
       throw await promotedLearnerError(config, client, identity.memberId);
   }
-  await requireReachableMember(http, listed.members, config.sourcePeers);
+  await requireReachableMember(http, listed.members);
   const urls = { listenUrls: config.listenPeerUrls, advertiseUrls: peerUrls };
   await verifyPeerUrls({ ...urls, http, tls, logger, signal });
   for (const id of remove) {

@@ -175,7 +175,7 @@ export class PromotableStandby implements Promotable {
     const { link, options } = this.#session;
     const { http } = options.source;
     const deadline = withTimeout(signal, timeoutMs);
-    const probes = link.dialedMembers
+    const probes = link.members
       .filter(({ isLearner }) => !isLearner)
       .map(async member => await http.get(peerUrl(await http.urlOf(member), '/version')));
     const results = await Promise.allSettled(probes.map(probe => orAborted(probe, deadline)));

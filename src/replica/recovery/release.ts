@@ -2,13 +2,12 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
-import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { hasPromotionMark } from '../cluster/promotion-mark.ts';
 import { isStandbyLog, TERMS_PER_LEADERSHIP } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
-import { openPeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
 import { hearLastTerms } from './channel.ts';
 import { isMajority, namesOf, sourceIn, withPlannedMembers } from './members.ts';
@@ -47,7 +46,7 @@ export async function releaseSource(
   signal: AbortSignal,
 ): Promise<ReleaseReport> {
   const { config, logger } = context;
-  using peers = await openPeerClient(peerFilesOf(config), logger);
+  using peers = await openPeerClient(sourcePeerSettings(config), logger);
   let confirmed: ReleaseReport | undefined;
   let earlier: Survey | undefined;
   let ledSinceMs: number | undefined;
@@ -113,7 +112,7 @@ async function checkOtherSite(
   ];
   if (config.standbyPeers.length + config.destEndpoints.length === 0)
     return unchecked('--standby-peers is not set');
-  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  using peers = await openPeerClient(standbyPeerSettings(config), logger);
   let other: Survey;
   const deadline = withTimeout(signal, OTHER_SITE_MS);
   try {

@@ -2,7 +2,6 @@ import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
-import { standbyFilesOf } from '../../config/load.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type {
   PromotionRequest,
@@ -22,7 +21,7 @@ import { isStandbyLog } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
-import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
 import { Channel, hearLastTerms } from './channel.ts';
@@ -113,7 +112,7 @@ export class ReplicaStandbyPromotion {
   async run(until: AbortSignal): Promise<void> {
     const { config, logger } = this.#context;
     const signal = AbortSignal.any([until, this.#cancellation.signal]);
-    using peers = await openPeerClient(standbyFilesOf(config), logger);
+    using peers = await openPeerClient(standbyPeerSettings(config), logger);
     try {
       await repeatAfterSetbacks(() => this.#attempt(peers, signal), logger, signal);
       for (const text of (await this.#compaction) ?? []) this.#warnings.add(text);

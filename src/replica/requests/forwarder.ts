@@ -91,7 +91,7 @@ export class Forwarder {
    */
   async leaseRequest(path: string, body: Uint8Array): Promise<LeaseResponse> {
     const { link, forwardsWrites, hasSource } = this.#options;
-    const leader = link.dialedMembers.find(({ id }) => id === link.learner.leader);
+    const leader = link.members.find(({ id }) => id === link.learner.leader);
     if (leader === undefined || !hasSource()) return undefined;
     if (path === TIME_TO_LIVE_PATH) return await this.#ask(leader, path, body);
     if (!forwardsWrites) return undefined;

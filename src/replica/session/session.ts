@@ -145,7 +145,7 @@ export class ReplicaSession {
     });
     this.directWrites = new DirectWrites(log, () => this.forwarders);
 
-    this.#http = new PeerHttp(options.standbyTls);
+    this.#http = new PeerHttp(options.standbyTls, () => context.config.standbyPeers);
     this.standby = options.connection.link;
     this.hashes = this.#createHashChecker();
     this.members = this.#createMembers();
@@ -496,7 +496,7 @@ export class ReplicaSession {
       source: {
         clusterId: learner.clusterId,
         http: source.http,
-        members: () => this.link.dialedMembers,
+        members: () => this.link.members,
         leader: () => this.link.learner.leader,
       },
       standby: { clusterId: cluster.clusterId, http: this.#http, members: () => this.cluster.real },

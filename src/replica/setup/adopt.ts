@@ -1,10 +1,9 @@
 import type { Context } from '../../config/context.ts';
-import { standbyFilesOf } from '../../config/load.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { type AdoptRequest, describeContents, type Origin } from '../core/adoption-guards.ts';
 import { withStandbyPeers } from '../membership/locate-standby.ts';
-import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts';
 import { withStoredDirection } from '../records/direction.ts';
 import { knownClustersFile, urlsOf } from '../records/known-clusters.ts';
@@ -50,7 +49,7 @@ export async function adoptDestination(
   await using _ = dryRun ? undefined : await lockStopped(given.config.dataDir);
   await refuseDuringOperation(given.config.dataDir);
   const directed = { ...given, config: await withStoredDirection(given.config) };
-  using peers = await openPeerClient(standbyFilesOf(directed.config), given.logger);
+  using peers = await openPeerClient(standbyPeerSettings(directed.config), given.logger);
   const interrupted = await adoptionFile(given.config.dataDir).read();
   refuse(dryRun && interrupted && 'an adoption is unfinished: `adopt` or `run` ends it');
   if (interrupted !== undefined) {

@@ -1,7 +1,6 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
-import { standbyFilesOf } from '../../config/load.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { identifyRaftSource } from '../../learner/membership/source-access.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
@@ -11,7 +10,7 @@ import { belongsTo, reservationIn } from '../cluster/adoption-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { hasPromotionMark } from '../cluster/promotion-mark.ts';
 import { withStandbyPeers } from '../membership/locate-standby.ts';
-import { openPeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { adoptionFile } from '../records/adoption-record.ts';
 import { withStoredDirection } from '../records/direction.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
@@ -51,7 +50,7 @@ export async function releaseStandby(
   });
   const { config, logger } = context;
   const { dataDir } = config;
-  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  using peers = await openPeerClient(standbyPeerSettings(config), logger);
   const readSurvey = async (earlier?: Survey): Promise<Survey> =>
     withAdoptionMembers(await surveyCluster(peers.http, config.standbyPeers, logger, earlier));
   const survey = await readSurvey();

@@ -1,16 +1,19 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
-import type { TlsFiles } from '../../base/tls/tls.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
-import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { hasPromotionMark, standbyOnlyMarkIn } from '../cluster/promotion-mark.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
-import { openPeerClient } from '../peer/peer-client.ts';
+import {
+  openPeerClient,
+  type PeerSettings,
+  sourcePeerSettings,
+  standbyPeerSettings,
+} from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
@@ -34,7 +37,7 @@ export async function isStandbyPromoted(
   const { dataDir } = config;
   if (await isMarkedPromoted(dataDir)) return true;
   if ((await readRecordSummary(dataDir.standby))?.hasEndedReplication === true) return true;
-  const lists = await readLists(standby, standbyFilesOf(config), logger);
+  const lists = await readLists(standby, standbyPeerSettings(config), logger);
   return lists.some(voters => isIndependent(standby, voters));
 }
 
@@ -49,8 +52,8 @@ export async function awaitOtherPromotion(
 ): Promise<boolean> {
   for (; ; await pause(POLL_MS, signal)) {
     const [atSource, atStandby] = await Promise.all([
-      readLists(source, peerFilesOf(config), logger),
-      readLists(standby, standbyFilesOf(config), logger),
+      readLists(source, sourcePeerSettings(config), logger),
+      readLists(standby, standbyPeerSettings(config), logger),
     ]);
     if (standbyOnlyMarkIn([...atSource, ...atStandby].flat()) === undefined)
       return atStandby.some(voters => countVirtual(standby, voters) === 0);
@@ -67,14 +70,14 @@ export async function isSourceRevived(
   { source, standby }: SwitchoverPlan,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const atSource = await readLists(source, peerFilesOf(config), logger);
+  const atSource = await readLists(source, sourcePeerSettings(config), logger);
   if (!atSource.some(voters => isIndependent(source, voters))) return false;
   // A member that has just started serves old lists.
   await pause(CONFIRM_MS, signal);
-  const later = await readLists(source, peerFilesOf(config), logger);
+  const later = await readLists(source, sourcePeerSettings(config), logger);
   if (later.length > 0 && !later.some(voters => isIndependent(source, voters))) return false;
   for (; ; await pause(POLL_MS, signal)) {
-    const lists = await readLists(standby, standbyFilesOf(config), logger);
+    const lists = await readLists(standby, standbyPeerSettings(config), logger);
     if (lists.some(voters => countVirtual(standby, voters) === 0)) return false;
     if (lists.some(voters => isIndependent(standby, voters))) throw halfPromoted();
     if (lists.length >= quorumOf(standby.real.length)) return true;
@@ -100,10 +103,10 @@ function countVirtual({ real }: PlannedCluster, voters: readonly Member[]): numb
 /** Returns the voters that each responding member lists. */
 async function readLists(
   { clusterId, real }: PlannedCluster,
-  files: TlsFiles,
+  settings: PeerSettings,
   logger: Logger,
 ): Promise<(readonly Member[])[]> {
-  using client = await openPeerClient(files, logger);
+  using client = await openPeerClient(settings, logger);
   const ports = new PeerPorts(client.http, clusterId, logger);
   const timeout = AbortSignal.timeout(TIMEOUT_MS);
   const read = async (member: Member): Promise<readonly Member[] | undefined> => {

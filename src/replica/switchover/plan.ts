@@ -2,7 +2,6 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { type Context, contextOf } from '../../config/context.ts';
-import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { isWildcard } from '../../config/values.ts';
@@ -23,7 +22,7 @@ import {
 import { oldestMinorVersion } from '../cluster/versions.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { describeProblems } from '../core/readiness.ts';
-import { openPeerClient } from '../peer/peer-client.ts';
+import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
 import { findWeakerPort } from '../requests/preflight.ts';
@@ -64,8 +63,8 @@ export async function planSwitchover(
   signal: AbortSignal,
 ): Promise<CheckedPlan> {
   const { config, logger } = context;
-  using sourcePeers = await openPeerClient(peerFilesOf(config), logger);
-  using standbyPeers = await openPeerClient(standbyFilesOf(config), logger);
+  using sourcePeers = await openPeerClient(sourcePeerSettings(config), logger);
+  using standbyPeers = await openPeerClient(standbyPeerSettings(config), logger);
   const isSourceLive = (await session.link.readIndex(READ_INDEX_TIMEOUT_MS, signal)) !== undefined;
   const listProblem = isSourceLive && (await problemOf(() => session.changes.settle()));
   const [source, standby] = await Promise.all([

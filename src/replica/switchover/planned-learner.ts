@@ -27,7 +27,7 @@ export async function ensurePlannedLearner(
   signal: AbortSignal,
 ): Promise<void> {
   const tls = await TlsSource.open(standbyFilesOf(config), logger);
-  const http = new PeerHttp(tls);
+  const http = new PeerHttp(tls, () => config.standbyPeers);
   const ports = new PeerPorts(http, clusterId, logger);
   const knowsLearner = async (member: Member): Promise<void> => {
     const url = await http.urlOf(member);

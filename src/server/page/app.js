@@ -262,16 +262,24 @@ function renderSource(status) {
       const facts = hasLearner
         ? describeMember(peer, source.leader)
         : describeConnection(peer, isUp === true);
+      const dials = peer.dialsFallbackUrl ? `, dials the fallback ${peer.dialsFallbackUrl}` : '';
+      const fallback = `${insteadOf(peer.preferredUrl)}${dials}`;
       const item = node(
         'li',
         '',
         peer.url,
-        node('small', '', isPromoted && !isUp ? 'no longer needed' : facts),
+        node('small', '', isPromoted && !isUp ? 'no longer needed' : `${facts}${fallback}`),
       );
-      if (isUp || !isPromoted) item.dataset.state = isUp ? 'good' : 'bad';
+      const upState = fallback === '' ? 'good' : 'warning';
+      if (isUp || !isPromoted) item.dataset.state = isUp ? upState : 'bad';
       return item;
     }),
   );
+}
+
+/** @param {string | undefined} preferred */
+function insteadOf(preferred) {
+  return preferred === undefined ? '' : `, fallback path instead of ${preferred}`;
 }
 
 /**
@@ -355,11 +363,12 @@ function memberRows({ members, compared_at, forwards_writes, last_direct_write_a
     ['mode', forwards_writes ? 'replica, forwarding writes' : 'replica'],
     ['hashes matched', compared_at === undefined ? 'not compared yet' : ago(agoSeconds)],
     ['last direct write', written === undefined ? 'none seen' : ago(writtenSeconds)],
-    ...members.map(({ id, state, snapshot }) => {
+    ...members.map(({ id, state, snapshot, url, preferred_url }) => {
+      const path = preferred_url === undefined ? '' : `, at ${url}${insteadOf(preferred_url)}`;
       const sent =
         snapshot &&
         `${bytes(snapshot.sent_bytes)} of ${bytes(snapshot.total_bytes)}, ${snapshot.seconds_left} s left`;
-      return /** @type {[string, string]} */ ([id, sent ?? state]);
+      return /** @type {[string, string]} */ ([id, `${sent ?? state}${path}`]);
     }),
   ];
 }
@@ -403,8 +412,10 @@ function renderDestination(status) {
     setRows('destination', haRows(ha));
     return;
   }
-  const endpoint = node('span', 'at', destination.endpoint || 'none yet');
-  if (destination.endpoint !== '') endpoint.dataset.state = destination.blocked ? 'bad' : 'good';
+  const fallback = insteadOf(destination.preferred_endpoint);
+  const endpoint = node('span', 'at', `${destination.endpoint || 'none yet'}${fallback}`);
+  const upState = fallback === '' ? 'good' : 'warning';
+  if (destination.endpoint !== '') endpoint.dataset.state = destination.blocked ? 'bad' : upState;
   setRows('destination', [
     ['endpoint', endpoint],
     ...haRows(ha),

@@ -20,7 +20,12 @@ export interface SourceStatus {
 /** A member of the source, and the raft streams between it and the learner. */
 export interface SourcePeer {
   readonly id: string;
+  /** The address in use or, while the member is down, the one that was tried last. */
   readonly url: string;
+  /** Present while `url` is on a fallback path: the address that is preferred to it. */
+  readonly preferredUrl?: string | undefined;
+  /** Present while the member dials the learner at another URL than the first advertised one. */
+  readonly dialsFallbackUrl?: string | undefined;
   /** undefined = not known yet. */
   readonly version: string | undefined;
   /** True if the stream that carries entries is open. The learner dials it. */
@@ -100,7 +105,7 @@ export interface ZooKeeperStatus {
  * tools that do not read `connected`.
  */
 export function singlePeer(
-  server: Pick<SourcePeer, 'id' | 'url' | 'version' | 'secondsSinceHeard'>,
+  server: Pick<SourcePeer, 'id' | 'url' | 'preferredUrl' | 'version' | 'secondsSinceHeard'>,
   isConnected: boolean,
 ): SourcePeer {
   return {

@@ -5,6 +5,7 @@ import { describeNameProblem } from './dns-status.ts';
 import { figureFilter, hasLearner, isConnected, isSilent, POSITIONS } from './figures.ts';
 import type { HaStatus } from './ha-status.ts';
 import { describeOldSource } from './old-source-status.ts';
+import { fallbackPaths } from './paths.ts';
 import { describeProgress } from './phase.ts';
 import type { PublishStatus, WatchStatus, ZooKeeperStatus } from './source-status.ts';
 import type { CheckStatus, Status } from './status.ts';
@@ -88,6 +89,7 @@ function formatTable(status: Status, { columns }: Terminal): string {
     ...positionRows(status),
     ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],
     ['history', status.history && describeHistory(status.history)],
+    ['FALLBACK path', fallbackPaths(status).join('; ') || undefined],
     ...sourceRows(status),
     ['destination', describeDestination(status)],
     ...(replica?.members ?? []).map(
@@ -215,6 +217,7 @@ export function formatStatusLine(status: Status): string {
     available('throughput', describeThroughput(status)),
     available('positions.confirmed', `confirmed ${positions.confirmed}`),
     ...(isConnected(status) ? describeSilence(status) : ['NOT connected to the source']),
+    ...(fallbackPaths(status).length === 0 ? [] : ['on a FALLBACK path']),
     ...(isReachedBySource(status) ? [] : ['peer URL not reached by the source']),
     ...(destination.blocked ? ['destination NOT accepting writes'] : []),
     ...(destination.consistent ? [] : ['NOT consistent']),

@@ -92,6 +92,10 @@ interface ReplicaStatus {
      */
     readonly state: string;
     readonly index: number;
+    /** The peer URL in use. Absent while the member is unreachable. */
+    readonly url?: string | undefined;
+    /** Present while `url` is on a fallback path: the URL that is preferred to it. */
+    readonly preferred_url?: string | undefined;
     /** True for a learner, and for a second member that has not finished starting. */
     readonly non_voting?: boolean;
     /** Present while a snapshot is being sent to the member. */
@@ -173,6 +177,8 @@ export interface Status extends SourceSections {
     /** undefined until the first write to the destination. */
     readonly cluster_id: string | undefined;
     readonly endpoint: string;
+    /** Present while `endpoint` is on a fallback path: the one that is preferred to it. */
+    readonly preferred_endpoint?: string | undefined;
     /** 0 until the first write to the destination. */
     readonly revision: number;
     /** Anything other than `high` affects clients that keep revisions across a promotion. */

@@ -170,10 +170,9 @@ export class LearnerSession implements SourceSession {
     source: SourceAccess,
     signal: AbortSignal,
   ): Promise<void> {
-    const { config, logger } = this.#context;
-    const { sourcePeers } = config;
+    const { logger } = this.#context;
     const { http } = source;
-    await retry(() => verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }), {
+    await retry(() => verifyFormerLearner({ http, membership, formerId, signal }), {
       logger,
       signal,
       what: 'check whether the source knows the former learner',
@@ -200,15 +199,12 @@ export class LearnerSession implements SourceSession {
       },
       checkFormerLearner: async formerId => {
         if (formerId === start.checkpoint?.learnerId) return;
-        const { sourcePeers } = config;
         const { http } = source;
-        await verifyFormerLearner({ http, sourcePeers, membership, formerId, signal }).catch(
-          error => {
-            // Ignore an unreachable source. It sends nothing more that would need checking, and the
-            // entries already received must not wait for it.
-            if (!isRetried(toSyncerError(error).code)) throw error;
-          },
-        );
+        await verifyFormerLearner({ http, membership, formerId, signal }).catch(error => {
+          // Ignore an unreachable source. It sends nothing more that would need checking, and the
+          // entries already received must not wait for it.
+          if (!isRetried(toSyncerError(error).code)) throw error;
+        });
       },
     };
     const openStream = (consumer: SourceConsumer): RaftSource => {

@@ -152,7 +152,7 @@ export class WatchSource implements SourceStream {
     const server = memberId.toString(16);
     const silentSeconds = Math.round(silentMs ?? 0) / 1_000;
     const secondsSinceHeard = silentMs === undefined ? undefined : silentSeconds;
-    const url = this.#resources.client.endpoint;
+    const { endpoint: url, preferredEndpoint: preferredUrl } = this.#resources.client;
     return {
       cluster_id: this.identity.clusterId.toString(16),
       // A watch client is not a member of the source.
@@ -161,7 +161,7 @@ export class WatchSource implements SourceStream {
       term: 0,
       silent_seconds: silentSeconds,
       connected: isOpen,
-      peers: [singlePeer({ id: server, url, version, secondsSinceHeard }, isOpen)],
+      peers: [singlePeer({ id: server, url, preferredUrl, version, secondsSinceHeard }, isOpen)],
     };
   }
 

@@ -1,14 +1,17 @@
-import { SyncerError } from '../../base/errors/errors.ts';
-import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { type ClientNode, ZooKeeperClient, type ZooKeeperClientOptions } from './client.ts';
+import { EnsemblePath } from './ensemble-path.ts';
 import type { NodeBatch } from './history.ts';
 import { ancestorsOf } from './keys.ts';
+import { parseVoters } from './membership.ts';
 import { epochOf } from './packets.ts';
 import type { EnsembleListener, Port, Subscription } from './port.ts';
 import { READS_IN_FLIGHT, readNodes } from './read-nodes.ts';
 import { covers, type Scope } from './scope.ts';
 
+const CONFIGURATION_NODE = utf8ToByteString('/zookeeper/config');
 /** Interval of `sync` requests, which bring the server up to date with its leader. */
 const SYNC_MS = 1_000;
 /** Rounds of reads after which a batch is closed even if its nodes keep changing. */
@@ -32,10 +35,12 @@ export class ClientPort implements Port {
   readonly #scope: Scope;
   /** The server of the last session. A new session is only opened after that one has failed. */
   #lastServer: string | undefined;
+  readonly #path: EnsemblePath;
 
   constructor(access: Omit<ZooKeeperClientOptions, 'signal'>, scope: Scope) {
     this.#access = access;
     this.#scope = scope;
+    this.#path = new EnsemblePath(access.addresses, 'client');
   }
 
   async subscribe(listener: EnsembleListener): Promise<Subscription> {
@@ -49,13 +54,32 @@ export class ClientPort implements Port {
       signal,
     });
     this.#lastServer = client.server;
-    const watcher = new Watcher(client, this.#scope, listener);
+    const watcher = new Watcher(client, this.#scope, listener, this.#path);
     try {
       await watcher.begin();
+      const leave = (): void => {
+        this.#lastServer = undefined;
+        void client.close();
+      };
+      const servers = await this.#countServers(client);
+      this.#path.connected({ name: client.connection.name, signal, leave }, servers);
       return watcher;
     } catch (error) {
       await watcher.close();
       throw error;
+    }
+  }
+
+  /** Without a readable configuration, all addresses count as one set. */
+  async #countServers(client: ZooKeeperClient): Promise<number> {
+    const { length } = this.#access.addresses;
+    if (length === 1) return length;
+    try {
+      const data = (await client.read(CONFIGURATION_NODE))?.data;
+      return data === undefined ? length : parseVoters(Buffer.from(data).toString()).length;
+    } catch (error) {
+      if (toSyncerError(error).code === 'SOURCE_UNREACHABLE') throw error;
+      return length;
     }
   }
 }
@@ -69,6 +93,7 @@ export class ClientPort implements Port {
  * left, the local copy therefore matches the tree exactly at the zxid of the last response.
  */
 class Watcher implements Subscription {
+  readonly path: EnsemblePath;
   readonly #client: ZooKeeperClient;
   readonly #scope: Scope;
   readonly #listener: EnsembleListener;
@@ -76,7 +101,13 @@ class Watcher implements Subscription {
   #dirtyBytes = 0;
   #wake: () => void = () => undefined;
 
-  constructor(client: ZooKeeperClient, scope: Scope, listener: EnsembleListener) {
+  constructor(
+    client: ZooKeeperClient,
+    scope: Scope,
+    listener: EnsembleListener,
+    path: EnsemblePath,
+  ) {
+    this.path = path;
     this.#client = client;
     this.#scope = scope;
     this.#listener = listener;
@@ -115,6 +146,7 @@ class Watcher implements Subscription {
   }
 
   async close(): Promise<void> {
+    this.path.disconnected();
     await this.#client.close();
   }
 

@@ -115,6 +115,11 @@ export class EnsembleLink {
     return this.#subscription?.connection.name;
   }
 
+  /** The server's preferred address, while it is connected on a fallback path. */
+  get preferredServer(): string | undefined {
+    return this.#subscription?.path.preferred;
+  }
+
   /** The epoch of the leader that was followed last; 0 = none yet. */
   get epoch(): number {
     return this.#epoch;
@@ -247,6 +252,10 @@ export class EnsembleLink {
     } catch (cause) {
       signal.throwIfAborted();
       const error = toSyncerError(cause);
+      if (subscription.path.hasReturned && error.code === 'SOURCE_UNREACHABLE') {
+        logger.info({ server }, 'leaving the fallback path to the ZooKeeper ensemble');
+        return;
+      }
       if (!isRetried(error.code)) throw error;
       if (cause instanceof BrokenHistoryError) {
         this.#options.onAhead(this.history.zxid);

@@ -1,5 +1,6 @@
 import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Connection } from './connection.ts';
+import type { EnsemblePath } from './ensemble-path.ts';
 import type { History, NodeBatch } from './history.ts';
 import type { ObserverEvents } from './observer.ts';
 
@@ -22,6 +23,7 @@ export interface EnsembleListener extends ObserverEvents {
 /** One accepted connection to a server, which delivers the ensemble's changes. */
 export interface Subscription {
   readonly connection: Pick<Connection, 'name' | 'lastReceivedMs' | 'receivedBytes'>;
+  readonly path: Pick<EnsemblePath, 'preferred' | 'hasReturned'>;
   /** The epoch of the ensemble's leader. */
   readonly epoch: number;
   /** Calls the listener until the connection ends. */

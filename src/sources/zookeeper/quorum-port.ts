@@ -1,6 +1,7 @@
 import { ERROR_CODES } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type Address, Connection, describeAddress, diagnoseTlsFailure } from './connection.ts';
+import { EnsemblePath } from './ensemble-path.ts';
 import { Heartbeat } from './heartbeat.ts';
 import { BrokenHistoryError } from './history.ts';
 import { Membership, parseVoters } from './membership.ts';
@@ -23,6 +24,9 @@ export class QuorumPort implements Port {
   readonly #nonLeaders = new Set<string>();
   readonly #heartbeat = new Heartbeat();
   readonly #membership: Membership;
+  readonly #path: EnsemblePath;
+  /** The only addresses for the next connection, when returning from a fallback path. */
+  #returnTo: readonly Address[] | undefined;
   #configuration: string | undefined;
   /** The voting servers that --source-endpoints lacks. */
   #unlistedVoters: readonly string[] = [];
@@ -30,6 +34,7 @@ export class QuorumPort implements Port {
   constructor(addresses: readonly Address[], serverId: bigint) {
     this.#addresses = addresses;
     this.#serverId = serverId;
+    this.#path = new EnsemblePath(addresses, 'quorum');
     this.#membership = new Membership(addresses);
   }
 
@@ -41,6 +46,11 @@ export class QuorumPort implements Port {
     const { signal, history } = listener;
     const connection = await this.#dial(signal);
     const heartbeat = this.#heartbeat;
+    const path = this.#path;
+    const leave = (): void => {
+      this.#returnTo = path.firstSet;
+      connection.close();
+    };
     let isSynced = false;
     const observer = new Observer({
       ...listener,
@@ -57,6 +67,7 @@ export class QuorumPort implements Port {
         listener.onPing(zxid);
       },
       onConfiguration: configuration => {
+        path.connected({ name: connection.name, signal, leave }, parseVoters(configuration).length);
         this.#checkConfiguration(configuration, listener).catch((error: unknown) => {
           if (!signal.aborted) listener.onWarning(toSyncerError(error));
         });
@@ -64,6 +75,7 @@ export class QuorumPort implements Port {
     });
     const close = async (): Promise<void> => {
       signal.removeEventListener('abort', close);
+      path.disconnected();
       heartbeat.disconnected(isSynced && connection.hasTimedOut);
       connection.close();
     };
@@ -78,7 +90,7 @@ export class QuorumPort implements Port {
       throw (await diagnoseTlsFailure(connection.address, error)) ?? error;
     }
     this.#nonLeaders.clear();
-    return { connection, epoch: observer.epoch, follow: () => observer.follow(), close };
+    return { connection, path, epoch: observer.epoch, follow: () => observer.follow(), close };
   }
 
   /**
@@ -110,7 +122,9 @@ export class QuorumPort implements Port {
    * `observerMasterPort`.
    */
   async #dial(signal: AbortSignal): Promise<Connection> {
-    const all = await resolveAll(this.#addresses, signal);
+    const wanted = this.#returnTo ?? this.#addresses;
+    this.#returnTo = undefined;
+    const all = await resolveAll(wanted, signal);
     const isNonLeader = (address: Address): boolean =>
       this.#nonLeaders.has(describeAddress(address));
     if (all.every(isNonLeader)) this.#nonLeaders.clear();

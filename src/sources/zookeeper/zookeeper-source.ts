@@ -174,7 +174,13 @@ export class ZooKeeperSource implements SourceStream {
           ? []
           : [
               singlePeer(
-                { id: server, url: server, version: undefined, secondsSinceHeard: silentSeconds },
+                {
+                  id: server,
+                  url: server,
+                  preferredUrl: this.#link.preferredServer,
+                  version: undefined,
+                  secondsSinceHeard: silentSeconds,
+                },
                 true,
               ),
             ],

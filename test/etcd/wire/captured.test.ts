@@ -11,7 +11,7 @@ import { decodePayload } from '../../../src/etcd/wire/internal-raft-request.ts';
 import { MESSAGE_LINK_HEARTBEAT } from '../../../src/etcd/wire/message-stream.ts';
 import { decodeMessage, encodeMessage } from '../../../src/etcd/wire/raft-message.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../../src/etcd/wire/types.ts';
-import { parseMembers } from '../../../src/transport/discovery.ts';
+import { parseMembers } from '../../../src/transport/parse-members.ts';
 import { CAPTURES, type Capture, isStream, loadCaptures, parseStream } from './captures.ts';
 import { describeItems } from './describe-items.ts';
 import {

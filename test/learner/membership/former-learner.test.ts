@@ -36,8 +36,7 @@ async function ask(members: readonly (readonly Reply[])[]): Promise<void> {
   };
   const others = members.map((_, i) => ({ isLearner: false, peerUrls: [`http://m:${i + 1}`] }));
   await verifyFormerLearner({
-    http: { get } as PeerHttp,
-    sourcePeers: [],
+    http: { get, urlOf: async ({ peerUrls }) => peerUrls[0] } as PeerHttp,
     membership: { clusterId: CLUSTER, memberId: PRESENT, others } as unknown as LearnerMembership,
     formerId: FORMER,
     signal: new AbortController().signal,

@@ -43,7 +43,7 @@ test('keepalives that keep failing are a problem until one succeeds', async () =
   useFakeClock();
   let status = 404;
   const report = vi.fn();
-  const link = { learner: { leader: 1n }, dialedMembers: [{ id: 1n }], hasLeaderContact: true };
+  const link = { learner: { leader: 1n }, members: [{ id: 1n }], hasLeaderContact: true };
   const forwarder = new Forwarder({
     link: link as unknown as SourceLink,
     http: {

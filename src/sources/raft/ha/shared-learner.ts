@@ -106,7 +106,7 @@ export async function acquireSharedLearner(options: SharedLearnerOptions): Promi
     // Checked for the first learner only, because a takeover must not wait for unreachable members.
     if (record === undefined)
       await verifySameCluster(options, await discover(options.http, await peersOf(options)));
-    else await requireReachableMember(options.http, members, options.sourcePeers);
+    else await requireReachableMember(options.http, members);
     await options.beforeAdding?.(options.clusterId);
     // Record the URL first, so that the new learner is recognized even if this instance crashes
     // right after adding it.
