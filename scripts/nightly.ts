@@ -16,6 +16,7 @@ const SUITES: Readonly<Record<string, string>> = {
   drills: 'npm run drills',
   simulation: `npx tsx test/replica/simulation/main.ts --seed ${seed} --runs ${SEEDS_PER_DAY}`,
   lifecycle: `npm run drills -- --only lifecycle --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
+  'lifecycle-sites': `npm run drills -- --only lifecycle --life network=sites --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
 };
 
 /** The exit code of the drills if none has failed, but some lack a tool. */

@@ -14,7 +14,7 @@ jobs:
       fail-fast: false
       matrix:
         # The suites of scripts/nightly.ts.
-        suite: [tests, mutations, oracle, faults, drills, simulation, lifecycle]
+        suite: [tests, mutations, oracle, faults, drills, simulation, lifecycle, lifecycle-sites]
     runs-on: ubuntu-latest
     timeout-minutes: 360
     steps:

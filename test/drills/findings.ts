@@ -112,7 +112,7 @@ export interface Drill {
   /** One-line description for --help. */
   readonly about: string;
   /** Returns the required tools that are not installed. */
-  missingTools?(): string[];
+  missingTools?(options: DrillOptions): string[];
   run(options: DrillOptions, findings: Findings): Promise<void>;
 }
 

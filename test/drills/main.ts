@@ -119,7 +119,8 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --requests <n>         requests in each round of replica-kills (20000)
   --minutes <n>          start new lifecycle seeds for this long, instead of --rounds
   --episodes <n>         episodes for each lifecycle seed (8)
-  --life <text>          lifecycle conditions to fix, such as mode=mirror, and any steps to replay
+  --life <text>          lifecycle conditions to fix, such as mode=mirror, and any steps to replay;
+                         network=sites runs it on two sites with real network faults, as root
   --timeout <seconds>    time after which lifecycle takes a pair to be stuck (120)
   --seed <n>             the first seed (1)
   --json <file>          also write the results as JSON
@@ -197,7 +198,7 @@ async function main(): Promise<number> {
 /** A drill that throws is recorded as failed, so that the others still run. */
 async function runDrill(drill: Drill, options: DrillOptions): Promise<Result> {
   const findings = new Findings();
-  const lacking = drill.missingTools?.() ?? [];
+  const lacking = drill.missingTools?.(options) ?? [];
   if (lacking.length > 0) return { drill: drill.name, seconds: 0, findings, lacking };
   const startedMs = performance.now();
   try {

@@ -63,12 +63,13 @@ async function addressesFor(options: SyncerOptions): Promise<Addresses> {
  */
 export class Syncer {
   readonly peerUrl: string;
+  readonly peerListenUrl: string;
+  readonly httpListen: string;
   /** The flags for the learner's port. */
   readonly peerFlags: readonly string[];
   readonly dataDir: string;
   readonly machine: Machine;
   readonly #http: string;
-  readonly #httpListen: string;
   readonly #args: readonly string[];
   readonly #options: SyncerOptions;
   readonly #log = new EventEmitter();
@@ -90,7 +91,8 @@ export class Syncer {
     ];
     this.machine = options.machine ?? LOOPBACK;
     this.#http = http;
-    this.#httpListen = httpListen;
+    this.peerListenUrl = peerListenUrl;
+    this.httpListen = httpListen;
     this.dataDir = dataDir;
     this.#args = args;
     this.#options = options;
@@ -115,7 +117,7 @@ export class Syncer {
         main,
         'run',
         ...this.peerFlags.filter(flag => !replaced.has(flagName(flag))),
-        `--http-listen=${this.#httpListen}`,
+        `--http-listen=${this.httpListen}`,
         `--data-dir=${this.dataDir}`,
         ...this.#args.filter(arg => !replaced.has(flagName(arg))),
         ...extraArgs,

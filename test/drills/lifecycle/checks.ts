@@ -79,7 +79,10 @@ function mustReplicate({
   const canTakeOver = running > 0 && episode.instanceLosses === 1 && !isMidOperation;
   const hasQuorums = sites.every(site => site.hasQuorum) && !episode.hasLostDisk;
   return (
-    !isPromoted && network.isIntact && hasQuorums && (running === instances.length || canTakeOver)
+    !isPromoted &&
+    network.isConnected &&
+    hasQuorums &&
+    (running === instances.length || canTakeOver)
   );
 }
 

@@ -4,8 +4,10 @@ import { type Action, isReplica } from './action.ts';
 import { killAtEachChange, killAtEachStep } from './commands.ts';
 import { switchClients } from './failover.ts';
 import { ROOT } from './member.ts';
+import type { OperatorHost } from './network.ts';
 import { untilListening } from './procedures.ts';
 import type { Site } from './site.ts';
+import { certificateFlags } from './tls.ts';
 import type { World } from './world.ts';
 
 /* What an operator does when a whole site is lost, and etcd-syncer with it. */
@@ -27,7 +29,7 @@ export const STANDBY_ONLY: Action = {
     !(isPromoted || isMidOperation || episode.hasLostDisk),
   async run(world, { args: [style, disks] }) {
     const { primary, standby, conditions, clients } = world;
-    await loseSite(world, primary, standby);
+    const { launcher, identity } = await loseSite(world, primary, standby);
     const target = world.isManual
       ? `--standby-peers=${standby.any.server.advertisedPeerUrl}`
       : `--dest-endpoints=${standby.clientUrls}`;
@@ -39,8 +41,10 @@ export const STANDBY_ONLY: Action = {
       '--json',
       `--mode=${conditions.mode}`,
       target,
+      ...certificateFlags(identity, world.isManual ? [] : ['dest']),
+      ...certificateFlags(identity, world.isReplica ? ['peer'] : []),
     ];
-    const start = (): Program => new Program(args, conditions.auth ? login : {});
+    const start = (): Program => new Program(args, conditions.auth ? login : {}, { launcher });
     if (style === 'killed') await killAtEachStep(start, STEPS[conditions.mode]);
     const { code, stdout, stderr } = await bestOf(start, style);
     ok(code === 0, `promote --standby-only failed: ${stdout} ${stderr.slice(-400)}`);
@@ -67,10 +71,15 @@ export const RELEASE: Action = {
   isPossible: world => world.isMidOperation && !world.isPromoted,
   async run(world, { args: [style] }) {
     const { primary, standby, instances } = world;
-    await loseSite(world, standby, primary);
+    const { launcher, identity } = await loseSite(world, standby, primary);
     const { server } = primary.any;
-    const start = (): Program =>
-      new Program(['release', '--yes', `--source-peers=${server.advertisedPeerUrl}`]);
+    const args = [
+      'release',
+      '--yes',
+      `--source-peers=${server.advertisedPeerUrl}`,
+      ...certificateFlags(identity, ['peer']),
+    ];
+    const start = (): Program => new Program(args, {}, { launcher });
     if (style === 'killed') await killAtEachChange(start, primary.any);
     const { code, stderr } = await bestOf(start, style);
     world.log(`  release: ${code === 0 ? 'done' : 'refused'}`);
@@ -86,14 +95,16 @@ export const RELEASE: Action = {
 };
 
 /** The operator then works at the other site, and starts a majority of its members. */
-async function loseSite(world: World, lost: Site, left: Site): Promise<void> {
+async function loseSite(world: World, lost: Site, left: Site): Promise<OperatorHost> {
   const { episode, instances, network } = world;
   episode.hasFaults = true;
   episode.instanceLosses += instances.length;
   await Promise.all([...instances.map(instance => instance.kill()), lost.kill()]);
-  network.restore(left.name);
+  await network.restore(left.name);
+  await network.partition();
   if (!left.hasQuorum) left.start();
   await untilListening(world, left);
+  return await network.addOperatorHost(left.name);
 }
 
 /** Of two commands that run at once, one has to succeed. */

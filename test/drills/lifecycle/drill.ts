@@ -1,4 +1,5 @@
 import useMemory from '../../kit/in-memory.ts';
+import { canCreateSites, SITES_REQUIREMENT } from '../../kit/sites/supported.ts';
 import { type Drill, type DrillOptions, type Findings, releaseFor } from '../findings.ts';
 import { generateLife } from './generate.ts';
 import { parseLife, printLife } from './life.ts';
@@ -7,6 +8,8 @@ import { runLife } from './run.ts';
 export const lifecycle: Drill = {
   name: 'lifecycle',
   about: 'one pair goes through random operations and faults, in replica or mirror mode',
+  missingTools: ({ life }) =>
+    parseLife(life).conditions.network === 'sites' && !canCreateSites() ? [SITES_REQUIREMENT] : [],
   async run(options, findings) {
     const { minutes, rounds, seed } = options;
     const endMs = Date.now() + minutes * 60_000;

@@ -16,7 +16,7 @@ interface Report {
 export async function failOver(world: World, phase?: string): Promise<void> {
   const { episode, standby, network } = world;
   if (episode.abandoned !== world.primary) return;
-  network.restore(standby.name);
+  await network.restore(standby.name);
   if (!standby.hasQuorum) standby.start();
   for (const instance of world.instances) instance.start();
   await untilListening(world, standby);

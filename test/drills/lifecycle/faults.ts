@@ -3,7 +3,7 @@ import { type Action, isReplica, POSITIONS, ROLES } from './action.ts';
 import type { Instance } from './instance.ts';
 import type { Direction } from './network.ts';
 import { replaceInstanceDisk, replaceStandbyDisk } from './procedures.ts';
-import { RETAINED_ENTRIES } from './site.ts';
+import { RETAINED_ENTRIES, type Site } from './site.ts';
 import { LOG_MAX_BYTES, type World } from './world.ts';
 
 const INSTANCES = ['active', 'active', 'passive'];
@@ -41,9 +41,7 @@ export const FAULTS: readonly Action[] = [
     ],
     async run(world, { args: [role, then] }) {
       const site = world.site(role);
-      const instances = site.name === 'b' ? world.instances : [];
-      world.episode.instanceLosses += instances.length;
-      await Promise.all([site.kill(), ...instances.map(instance => instance.kill())]);
+      const instances = await losePower(world, site);
       if (then === 'down' || site === world.episode.abandoned) return;
       for (const member of site.members) if (!site.hasQuorum) member.start();
       for (const instance of instances) instance.start();
@@ -57,7 +55,7 @@ export const FAULTS: readonly Action[] = [
       ['both', 'both', 'inbound', 'outbound'],
     ],
     async run(world, { args: [role, direction] }) {
-      world.network.cut(
+      await world.network.cut(
         world.site(role).name,
         direction === 'both' ? undefined : [direction as Direction],
       );
@@ -70,9 +68,9 @@ export const FAULTS: readonly Action[] = [
     from: 'replicating',
     isPossible: isWritable,
     async run(world) {
-      world.network.cut(world.primary.name);
+      await world.network.cut(world.primary.name);
       await flood(world, 2.5 * RETAINED_ENTRIES, 8);
-      world.network.dropHeld();
+      await world.network.dropHeld();
     },
   },
   {
@@ -129,6 +127,14 @@ export const WAIT: Action = {
   args: [['1', '3', '8']],
   run: (_, { args: [seconds] }) => sleep(1_000 * Number(seconds)),
 };
+
+/** Kills every process at a site, and returns the instances among them. */
+export async function losePower(world: World, site: Site): Promise<readonly Instance[]> {
+  const instances = site.name === 'b' ? world.instances : [];
+  world.episode.instanceLosses += instances.length;
+  await Promise.all([site.kill(), ...instances.map(instance => instance.kill())]);
+  return instances;
+}
 
 async function instanceIn(world: World, role: string | undefined): Promise<Instance | undefined> {
   return (await world.observe()).at(role === 'active' ? 0 : -1)?.instance;

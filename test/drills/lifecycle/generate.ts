@@ -1,7 +1,15 @@
 import { Dice } from '../../oracle/dice.ts';
 import type { Action, Stage } from './action.ts';
 import { FAULTS, WAIT } from './faults.ts';
-import { CONDITIONS, type Conditions, type Life, type Step } from './life.ts';
+import {
+  CONDITIONS,
+  type Conditions,
+  type Life,
+  ON_LOOPBACK,
+  SITE_CONDITIONS,
+  type Step,
+} from './life.ts';
+import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
 import { RECOVER } from './recover.ts';
 
@@ -15,13 +23,14 @@ export function generateLife(
   fixed: Partial<Conditions> = {},
 ): Life {
   const dice = new Dice(seed);
-  const drawn = Object.entries(CONDITIONS).map(([name, values]) => [
-    name,
-    dice.pick<unknown>(values),
-  ]);
-  const conditions: Conditions = { ...Object.fromEntries(drawn), ...fixed };
+  const isOnSites = fixed.network === 'sites';
+  const possibleFaults = isOnSites ? [...FAULTS, ...NETWORK_FAULTS] : FAULTS;
+  const drawn = Object.entries({ ...CONDITIONS, ...(isOnSites && SITE_CONDITIONS) }).map(
+    ([name, values]) => [name, dice.pick<unknown>(values)],
+  );
+  const conditions: Conditions = { ...ON_LOOPBACK, ...Object.fromEntries(drawn), ...fixed };
   // A life that favors a few actions combines them in more ways than an even mix would.
-  const weighted = [...OPERATIONS, ...FAULTS].map(
+  const weighted = [...OPERATIONS, ...possibleFaults].map(
     row => [row.weight * dice.pick([1, 1, 4]), row] as const,
   );
   const steps: Step[] = [];
@@ -36,7 +45,7 @@ export function generateLife(
   };
   const addFaults = (count: number): void => {
     for (let i = 0; i < count; i += 1) {
-      add(choose(FAULTS));
+      add(choose(possibleFaults));
       if (dice.chance(0.2)) add(WAIT);
     }
   };

@@ -2,29 +2,19 @@ import { readdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Status } from '../../../src/server/status/status.ts';
 import { monitorForCrash } from '../../kit/crashes.ts';
-import { freePortRange } from '../../kit/ports.ts';
 import { Program } from '../../kit/program.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { ROOT } from './member.ts';
-import type { Network } from './network.ts';
+import type { InstanceHost } from './network.ts';
 
-/** The length of the default --virtual-member-ports. */
-const VIRTUAL_PORTS = 12;
 /** `run` exits if it has rolled an adoption back, or if the members could not connect to it. */
 const FAILED_ADOPTION = /ADOPTION_FAILED|could not connect to .*check the firewall/;
-
-export interface VirtualPort {
-  readonly listen: string;
-  readonly advertise: string;
-}
 
 /** One etcd-syncer host: the service, its options, and the commands that an operator runs there. */
 export class Instance implements AsyncDisposable {
   readonly name: string;
   readonly syncer: Syncer;
-  readonly learnerUrl: string;
-  /** The ports after the learner's. */
-  readonly virtualPorts: readonly VirtualPort[];
+  readonly host: InstanceHost;
   /** Set while faults may interrupt an adoption. */
   mayFailAdoption = false;
   /** The options of the next start. */
@@ -36,20 +26,18 @@ export class Instance implements AsyncDisposable {
   private constructor(
     name: string,
     syncer: Syncer,
-    learnerUrl: string,
-    virtualPorts: readonly VirtualPort[],
+    host: InstanceHost,
     logins: Readonly<Record<string, string>>,
   ) {
     this.#logins = logins;
     this.name = name;
     this.syncer = syncer;
-    this.learnerUrl = learnerUrl;
-    this.virtualPorts = virtualPorts;
+    this.host = host;
   }
 
   static async create(
     name: string,
-    network: Network,
+    host: InstanceHost,
     logins: readonly string[],
   ): Promise<Instance> {
     const env = Object.fromEntries(
@@ -58,28 +46,24 @@ export class Instance implements AsyncDisposable {
         [`ETCD_SYNCER_${side}_PASSWORD`, ROOT.password],
       ]),
     );
-    const port = await freePortRange(1 + VIRTUAL_PORTS);
-    const syncer = await Syncer.create([], { env, peerUrl: `http://127.0.0.1:${port}` });
-    const virtualPorts: VirtualPort[] = [];
-    for (let offset = 1; offset <= VIRTUAL_PORTS; offset += 1) {
-      const advertise = await network.exposeInstance(port, offset);
-      virtualPorts.push({ listen: `http://127.0.0.1:${port + offset}`, advertise });
-    }
-    return new Instance(name, syncer, await network.exposeInstance(port), virtualPorts, env);
+    return new Instance(name, await Syncer.create([], { ...host.syncerOptions, env }), host, env);
   }
 
   get isRunning(): boolean {
     return this.syncer.isRunning;
   }
 
-  advertises(url: string): boolean {
-    return this.virtualPorts.some(({ advertise }) => advertise === url);
+  /** Whether all URLs of a virtual member lead to one of this instance's ports. */
+  advertises(urls: string): boolean {
+    return this.host.virtualPorts.some(({ advertise }) =>
+      urls.split(',').every(url => advertise.split(',').includes(url)),
+    );
   }
 
   /** From now on, every wait fails if the process exits by itself. */
   start(): void {
     if (this.isRunning) return;
-    this.syncer.start([`--initial-advertise-peer-urls=${this.learnerUrl}`, ...this.options]);
+    this.syncer.start([`--initial-advertise-peer-urls=${this.host.learnerUrl}`, ...this.options]);
     this.#stopMonitoring();
     this.#stopMonitoring = monitorForCrash(() => {
       if (this.isRunning) return undefined;
@@ -112,18 +96,19 @@ export class Instance implements AsyncDisposable {
   /** For a command that connects to the clusters itself, and so needs the service's options. */
   commandWithOptions(args: readonly string[]): Program {
     const learner = [
-      `--listen-peer-urls=${this.syncer.peerUrl}`,
-      `--initial-advertise-peer-urls=${this.learnerUrl}`,
+      `--listen-peer-urls=${this.syncer.peerListenUrl}`,
+      `--initial-advertise-peer-urls=${this.host.learnerUrl}`,
     ];
     return this.command([...args, ...learner, ...this.options], this.#logins);
   }
 
   command(args: readonly string[], env: Readonly<Record<string, string>> = {}): Program {
-    const { dataDir, httpAddress } = this.syncer;
-    const command = new Program([...args, `--data-dir=${dataDir}`], {
-      ...env,
-      ETCD_SYNCER_HTTP_LISTEN: httpAddress,
-    });
+    const { dataDir, httpListen, machine } = this.syncer;
+    const command = new Program(
+      [...args, `--data-dir=${dataDir}`],
+      { ...env, ETCD_SYNCER_HTTP_LISTEN: httpListen },
+      { launcher: machine.launcher },
+    );
     this.#commands.push(command);
     return command;
   }

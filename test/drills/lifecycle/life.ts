@@ -22,8 +22,26 @@ export const CONDITIONS = {
   forwarding: [false, true],
 } as const;
 
+/** Drawn only for a life with `network=sites`. */
+export const SITE_CONDITIONS = {
+  tls: [false, true],
+  /** Whether URLs have host names. etcd-syncer asks the name server at a first. */
+  names: [false, true],
+  /** With 2, every process also advertises its public address. */
+  paths: [1, 2],
+} as const;
+
+/** A seed never chooses the network, because the sites need root. */
+export const ON_LOOPBACK = { network: 'loopback', tls: false, names: false, paths: 1 } as const;
+
+const ALL_CONDITIONS = {
+  ...CONDITIONS,
+  network: ['loopback', 'sites'],
+  ...SITE_CONDITIONS,
+} as const;
+
 export type Conditions = {
-  readonly [Name in keyof typeof CONDITIONS]: (typeof CONDITIONS)[Name][number];
+  readonly [Name in keyof typeof ALL_CONDITIONS]: (typeof ALL_CONDITIONS)[Name][number];
 };
 
 export interface Step {
@@ -58,7 +76,7 @@ export function parseLife(text: string): { conditions: Partial<Conditions>; step
 }
 
 function parseCondition(word: string): [string, unknown] {
-  for (const [name, values] of Object.entries(CONDITIONS)) {
+  for (const [name, values] of Object.entries(ALL_CONDITIONS)) {
     for (const value of values) if (word === `${name}=${value}`) return [name, value];
   }
   throw new Error(`unknown condition ${word}`);

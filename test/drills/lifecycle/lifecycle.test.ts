@@ -4,15 +4,19 @@ import { generateLife } from './generate.ts';
 import { Ledger } from './ledger.ts';
 import { parseLife, printLife } from './life.ts';
 import type { StoredKey } from './member.ts';
+import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
 import { actionOf } from './run.ts';
 
-describe('a life', () => {
-  const lives = Array.from({ length: 200 }, (_, seed) => generateLife(seed, 8));
+describe.each([
+  ['loopback', FAULTS],
+  ['sites', [...FAULTS, ...NETWORK_FAULTS]],
+] as const)('a life with network=%s', (network, faults) => {
+  const lives = Array.from({ length: 200 }, (_, seed) => generateLife(seed, 8, { network }));
 
   test('depends only on its seed, and can be replayed from its text', () => {
     for (const [seed, life] of lives.entries())
-      expect(parseLife(printLife(life))).toEqual(generateLife(seed, 8));
+      expect(parseLife(printLife(life))).toEqual(generateLife(seed, 8, { network }));
   });
 
   test('has only actions that apply to its conditions', () => {
@@ -24,19 +28,19 @@ describe('a life', () => {
     const reached = new Set(
       lives.flatMap(({ steps }) => steps.map(({ name, phase }) => `${name}@${phase}`)),
     );
-    const all = [...OPERATIONS, ...FAULTS].flatMap(({ name, phases = [] }) =>
+    const all = [...OPERATIONS, ...faults].flatMap(({ name, phases = [] }) =>
       [undefined, ...phases].map(phase => `${name}@${phase}`),
     );
     expect(all.filter(each => !reached.has(each))).toEqual([]);
   });
-
-  test.each(['a=2', 'cut:primary', 'cut:primary:up', 'switchover@saving'])(
-    'cannot have %s',
-    text => {
-      expect(() => parseLife(text).steps.map(actionOf)).toThrow(text);
-    },
-  );
 });
+
+test.each(['a=2', 'cut:primary', 'cut:primary:up', 'switchover@saving'])(
+  'a life cannot have %s',
+  text => {
+    expect(() => parseLife(text).steps.map(actionOf)).toThrow(text);
+  },
+);
 
 describe('the ledger', () => {
   function stored(key: string, revision: number, version = 1): StoredKey {

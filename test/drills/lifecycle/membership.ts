@@ -82,14 +82,14 @@ async function crashDuring(world: World, site: Site, change: () => Promise<void>
 async function addMember(world: World, site: Site, isLearner = false): Promise<void> {
   const voters = site.members;
   const member = await site.createMember();
-  const peerURLs = [member.server.advertisedPeerUrl];
+  const peerURLs = member.server.advertisedPeerUrl.split(',');
   await world.eventually(`site ${site.name} to add ${member.name}`, async () => {
     // A request that timed out may have taken effect, and left a single member without a quorum.
     if (!(await entryAt(site.any, member)))
       await site.any.call('Cluster/MemberAdd', { peerURLs, isLearner });
     for (const voter of voters) ok(await entryAt(voter, member), `${voter.name} does not list it`);
   });
-  const otherUrls = (await site.others()).flatMap(other => other.peerURLs);
+  const otherUrls = (await site.others()).map(other => other.peerURLs.join());
   member.bootstrap(site.initialCluster(otherUrls), 'existing');
   let turn = 0;
   await world.eventually(`${member.name} to join`, async () => {
@@ -116,5 +116,5 @@ async function entryAt({ server }: Member, member: Member): Promise<ListedMember
 }
 
 function isEntryOf({ server }: Member, { peerURLs }: ListedMember): boolean {
-  return peerURLs.includes(server.advertisedPeerUrl);
+  return peerURLs.join() === server.advertisedPeerUrl;
 }

@@ -1,104 +1,62 @@
-import { FaultLink } from '../../kit/fault-link.ts';
+import type { Placement } from '../../kit/cluster.ts';
+import type { Identity } from '../../kit/etcd-pki.ts';
+import type { SiteName } from '../../kit/sites/addresses.ts';
+import type { SyncerOptions } from '../../kit/syncer.ts';
 
-export type SiteName = 'a' | 'b';
 /** `inbound` connections are those that a site's members open to etcd-syncer. */
 export type Direction = 'inbound' | 'outbound';
-type Route = `${SiteName} ${Direction}`;
+export const DIRECTIONS: readonly Direction[] = ['inbound', 'outbound'];
 
-type RouteOf = (head: string) => Route | undefined;
+/** The length of the default --virtual-member-ports. */
+export const VIRTUAL_PORTS = 12;
 
-/**
- * Each host advertises a loopback address of its own, and ports that end like the usual ones, because
- * etcd-syncer looks for the peer port of a member without a leader next to its client port.
+/*
+ * A port that is reachable over two paths has two URLs. They are kept in one string, separated by a
+ * comma, as in etcd's flags.
  */
-const PORTS = { client: 11_379, peer: 11_380, learner: 11_390 } as const;
 
-/**
- * The links between etcd-syncer and each site. Every advertised URL is a relay, which tells from a
- * connection's first bytes who dialed. Traffic among members, or among instances, is never cut.
- */
-export class Network implements AsyncDisposable {
-  readonly #relays = new Map<FaultLink, RouteOf>();
-  readonly #siteByUrl = new Map<string, SiteName>();
-  readonly #cuts = new Set<Route | undefined>();
+export interface MemberHost {
+  /** The ports at which the drill observes the member, without TLS and past every fault. */
+  readonly placement: Placement;
+  readonly clientUrl: string;
+  readonly peerUrl: string;
+  readonly flags: readonly string[];
+}
 
-  /** Returns the URLs that a member advertises for the ports on which it listens. */
-  async exposeMember(
-    site: SiteName,
-    clientPort: number,
-    peerPort: number,
-  ): Promise<{ client: string; peer: string }> {
-    const host = hostFor(peerPort);
-    const routeOf: RouteOf = head => (isFromEtcd(head) ? undefined : `${site} outbound`);
-    const client = await this.#relay(host, PORTS.client, clientPort, routeOf);
-    const peer = await this.#relay(host, PORTS.peer, peerPort, routeOf);
-    this.#siteByUrl.set(peer, site);
-    return { client, peer };
-  }
+export interface VirtualPort {
+  readonly listen: string;
+  readonly advertise: string;
+}
 
-  /** Returns the URL that an instance advertises for the learner's port, or for one after it. */
-  async exposeInstance(learnerPort: number, offset = 0): Promise<string> {
-    let caller: SiteName | undefined;
-    return await this.#relay(
-      hostFor(learnerPort),
-      PORTS.learner + offset,
-      learnerPort + offset,
-      head => {
-        if (!isFromEtcd(head)) return undefined;
-        // Probes and lease requests do not name their sender, but a port serves one site at a time.
-        caller = this.#siteByUrl.get(/^X-PeerURLs: (\S+)/im.exec(head)?.[1] ?? '') ?? caller;
-        return caller && `${caller} inbound`;
-      },
-    );
-  }
+export interface InstanceHost {
+  readonly syncerOptions: SyncerOptions;
+  readonly learnerUrl: string;
+  /** The ports after the learner's. */
+  readonly virtualPorts: readonly VirtualPort[];
+  readonly haFlags: readonly string[];
+  /** Undefined without TLS. */
+  readonly identity?: Identity | undefined;
+}
 
-  get isIntact(): boolean {
-    return this.#cuts.size === 0;
-  }
+/** Where an operator runs commands when etcd-syncer's hosts are lost. */
+export interface OperatorHost {
+  readonly launcher: readonly string[];
+  readonly identity?: Identity | undefined;
+}
 
-  cut(site: SiteName, directions: readonly Direction[] = ['inbound', 'outbound']): void {
-    for (const direction of directions) this.#cuts.add(`${site} ${direction}`);
-    this.#apply();
-  }
-
-  /** What was sent during the cut now arrives late, as with TCP. */
-  restore(site: SiteName): void {
-    this.#cuts.delete(`${site} inbound`);
-    this.#cuts.delete(`${site} outbound`);
-    this.#apply();
-  }
-
+/** The hosts of a life, and the links between etcd-syncer, which runs at b, and each site. */
+export interface Network extends AsyncDisposable {
+  addMemberHost(site: SiteName): Promise<MemberHost>;
+  addInstanceHost(): Promise<InstanceHost>;
+  addOperatorHost(site: SiteName): Promise<OperatorHost>;
+  /** Whether etcd-syncer and both sites can reach each other, on at least one path. */
+  readonly isConnected: boolean;
+  /** Traffic among members, or among instances, is never cut. */
+  cut(site: SiteName, directions?: readonly Direction[]): Promise<void>;
+  /** From now on, nothing at the other site responds, not even its name server. */
+  partition(): Promise<void>;
   /** Loses what has been sent into the cuts so far, as if they had outlasted TCP's retries. */
-  dropHeld(): void {
-    for (const relay of this.#relays.keys()) relay.dropHeld();
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    for (const relay of this.#relays.keys()) await relay[Symbol.asyncDispose]();
-  }
-
-  async #relay(host: string, port: number, targetPort: number, routeOf: RouteOf): Promise<string> {
-    const relay = await FaultLink.start(`http://127.0.0.1:${targetPort}`, {
-      address: { host, port },
-    });
-    this.#relays.set(relay, routeOf);
-    this.#apply();
-    return relay.url;
-  }
-
-  #apply(): void {
-    for (const [relay, routeOf] of this.#relays) {
-      if (this.isIntact) relay.set({});
-      else relay.set({ holds: 'both' }, head => this.#cuts.has(routeOf(head)));
-    }
-  }
-}
-
-/** No other test has the port, so none has this address. */
-function hostFor(port: number): string {
-  return `127.1.${port >> 8}.${port & 255}`;
-}
-
-function isFromEtcd(head: string): boolean {
-  return head.includes('User-Agent: Go-http-client');
+  dropHeld(): Promise<void>;
+  /** Ends the faults between etcd-syncer and a site. What was sent meanwhile may arrive late. */
+  restore(site: SiteName): Promise<void>;
 }

@@ -44,8 +44,8 @@ export const OPERATIONS: readonly Action[] = [
       const { primary, episode } = world;
       episode.hasFaults = true;
       episode.abandoned = primary;
-      if (disaster === 'dead') await primary.kill();
-      else world.network.cut(primary.name);
+      await world.network.partition();
+      await (disaster === 'dead' ? primary.kill() : world.network.cut(primary.name));
       await failOver(world, phase);
     },
   },
@@ -83,7 +83,7 @@ export const OPERATIONS: readonly Action[] = [
     to: 'replicating',
     appliesTo: conditions => !isReplica(conditions),
     isPossible: ({ isPromoted, primary, standby, network }) =>
-      isPromoted && standby.isComplete && primary.hasQuorum && network.isIntact,
+      isPromoted && standby.isComplete && primary.hasQuorum && network.isConnected,
     run: reverseMirror,
   },
   {

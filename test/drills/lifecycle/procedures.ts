@@ -14,7 +14,13 @@ export async function install(world: World): Promise<void> {
   const { conditions, network, instances, primary, standby, isReplica } = world;
   const logins = isReplica ? ['SOURCE'] : ['SOURCE', 'DEST'];
   for (let i = 0; i < conditions.instances; i += 1)
-    instances.push(await Instance.create(`i${i}`, network, conditions.auth ? logins : []));
+    instances.push(
+      await Instance.create(
+        `i${i}`,
+        await network.addInstanceHost(),
+        conditions.auth ? logins : [],
+      ),
+    );
   for (const site of world.sites) {
     for (let i = 0; i < conditions[site.name]; i += 1) await site.createMember();
     await site.create(site === standby && world.isManual ? world.manualUrls(site) : []);

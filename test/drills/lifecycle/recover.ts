@@ -12,7 +12,7 @@ export const RECOVER: Action = {
     await checkUnderFaults(world);
     world.log('  the faults end');
     for (const site of world.sites) {
-      world.network.restore(site.name);
+      await world.network.restore(site.name);
       site.start();
     }
     for (const instance of world.instances) instance.start();

@@ -5,13 +5,18 @@ import { throwIfCrashed } from '../../kit/crashes.ts';
 import type { Action } from './action.ts';
 import { checkRecovered } from './checks.ts';
 import { FAULTS, WAIT } from './faults.ts';
-import { type Life, printLife, printStep, type Step } from './life.ts';
+import { type Conditions, type Life, printLife, printStep, type Step } from './life.ts';
+import { LoopbackNetwork } from './loopback-network.ts';
+import type { Network } from './network.ts';
+import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
 import { install } from './procedures.ts';
 import { RECOVER } from './recover.ts';
+import { SitesNetwork } from './sites-network.ts';
 import { World, type WorldOptions } from './world.ts';
 
-const ACTIONS: readonly Action[] = [...OPERATIONS, ...FAULTS, WAIT, RECOVER];
+const ALL_FAULTS = [...FAULTS, ...NETWORK_FAULTS];
+const ACTIONS: readonly Action[] = [...OPERATIONS, ...ALL_FAULTS, WAIT, RECOVER];
 /** Read at import, before the drill moves its temporary files to a folder that it removes. */
 const LOGS = join(tmpdir(), 'etcd-syncer-failed-life-');
 
@@ -28,7 +33,7 @@ export async function runLife(
   options: WorldOptions,
 ): Promise<LifeResult> {
   const planned = steps.map(step => ({ step, action: actionOf(step) }));
-  await using world = new World(conditions, options);
+  await using world = new World(conditions, await createNetwork(conditions), options);
   const { ledger } = world.clients;
   const taken: Step[] = [];
   try {
@@ -41,7 +46,7 @@ export async function runLife(
       if (action.isPossible?.(world, step) === false) continue;
       world.log(printStep(step));
       taken.push(step);
-      if (FAULTS.includes(action)) world.episode.hasFaults = true;
+      if (ALL_FAULTS.includes(action)) world.episode.hasFaults = true;
       await action.run(world, step);
       // A phase can end within milliseconds, so nothing may delay the step that interrupts it.
       if (step.phase === undefined || !(world.isMidOperation || world.episode.isAdopting))
@@ -56,6 +61,13 @@ export async function runLife(
     await world.saveLogs(logs);
     return { steps: taken, writes: ledger.acknowledged, failure: { reason, replay, logs } };
   }
+}
+
+async function createNetwork(conditions: Conditions): Promise<Network> {
+  const { network, tls, names, paths } = conditions;
+  if (network === 'sites') return await SitesNetwork.create(conditions);
+  if (tls || names || paths > 1) throw new Error('tls, names and paths need network=sites');
+  return new LoopbackNetwork();
 }
 
 /** Throws unless a row of the tables allows the step. */

@@ -1,9 +1,9 @@
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
-import { EtcdMember, onLoopback } from '../../kit/cluster.ts';
+import { EtcdMember } from '../../kit/cluster.ts';
 import { type ListedMember, membersListedBy } from '../../kit/peer-port.ts';
-import { freePort } from '../../kit/ports.ts';
+import type { SiteName } from '../../kit/sites/addresses.ts';
 import { Member } from './member.ts';
-import type { Network, SiteName } from './network.ts';
+import type { Network } from './network.ts';
 
 /** A member keeps between one and two times this many entries for slow followers. */
 export const RETAINED_ENTRIES = 300;
@@ -56,24 +56,16 @@ export class Site implements AsyncDisposable {
   /** Adds a host to the site. It is neither started nor announced to the cluster. */
   async createMember(): Promise<Member> {
     const { etcd, line } = this.#programs;
-    const [client, peer] = [await freePort(), await freePort()];
-    const advertised = await this.#network.exposeMember(this.name, client, peer);
+    const host = await this.#network.addMemberHost(this.name);
     const flags = [
+      ...host.flags,
       '--bcrypt-cost=4',
       `--snapshot-count=${RETAINED_ENTRIES}`,
       `--${line === '3.5' ? 'experimental-' : ''}snapshot-catchup-entries=${RETAINED_ENTRIES}`,
     ];
     const name = `${this.name}${this.#created.length}`;
-    const server = new EtcdMember(
-      name,
-      etcd,
-      this.#dir,
-      onLoopback(client, peer),
-      flags,
-      {},
-      advertised.peer,
-    );
-    const member = new Member(server, advertised.client);
+    const server = new EtcdMember(name, etcd, this.#dir, host.placement, flags, {}, host.peerUrl);
+    const member = new Member(server, host.clientUrl);
     this.#created.push(member);
     this.members = [...this.members, member];
     return member;
@@ -81,19 +73,23 @@ export class Site implements AsyncDisposable {
 
   /** @param otherUrls the peer URLs of the learner or the virtual members */
   initialCluster(otherUrls: readonly string[]): string {
-    const real = this.members.map(({ name, server }) => `${name}=${server.advertisedPeerUrl}`);
-    return [...real, ...otherUrls.map((url, i) => `syncer${i}=${url}`)].join();
+    const entries = (name: string, urls: string): string[] =>
+      urls.split(',').map(url => `${name}=${url}`);
+    return [
+      ...this.members.flatMap(({ name, server }) => entries(name, server.advertisedPeerUrl)),
+      ...otherUrls.flatMap((urls, i) => entries(`syncer${i}`, urls)),
+    ].join();
   }
 
   /** What a member lists besides the site's servers: the learner and the virtual members. */
   async others(member: Member = this.any): Promise<ListedMember[]> {
     const listed = await membersListedBy(member.server);
-    return listed.filter(({ peerURLs }) => !peerURLs.some(url => this.peerUrls.includes(url)));
+    return listed.filter(({ peerURLs }) => !this.peerUrls.includes(peerURLs.join()));
   }
 
   async virtualUrls(member: Member = this.any): Promise<string[]> {
     return (await this.others(member)).flatMap(({ isLearner, peerURLs }) =>
-      isLearner ? [] : peerURLs,
+      isLearner ? [] : peerURLs.join(),
     );
   }
 

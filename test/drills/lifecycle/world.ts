@@ -8,10 +8,11 @@ import type { Program } from '../../kit/program.ts';
 import { HTTP_TOKEN } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 import { Clients } from './clients.ts';
-import type { Instance, VirtualPort } from './instance.ts';
+import type { Instance } from './instance.ts';
 import type { Conditions } from './life.ts';
-import { Network } from './network.ts';
+import type { Network, VirtualPort } from './network.ts';
 import { Site } from './site.ts';
+import { certificateFlags } from './tls.ts';
 
 export const LOG_MAX_BYTES = 2 * 1024 ** 2;
 const RETRY_MS = 200;
@@ -42,7 +43,7 @@ interface Episode {
 export class World implements AsyncDisposable {
   readonly conditions: Conditions;
   readonly log: (line: string) => void;
-  readonly network = new Network();
+  readonly network: Network;
   readonly sites: readonly [Site, Site];
   readonly instances: Instance[] = [];
   readonly clients: Clients;
@@ -59,8 +60,13 @@ export class World implements AsyncDisposable {
   #configuredSource: Site;
   #switchovers = 0;
 
-  constructor(conditions: Conditions, { programs, timeoutMs, log }: WorldOptions) {
+  constructor(
+    conditions: Conditions,
+    network: Network,
+    { programs, timeoutMs, log }: WorldOptions,
+  ) {
     this.conditions = conditions;
+    this.network = network;
     this.log = log;
     this.#timeoutMs = timeoutMs;
     this.sites = [
@@ -123,6 +129,7 @@ export class World implements AsyncDisposable {
   /** Writes the current addresses into an instance's options. */
   configure(instance: Instance): void {
     const { mode, instances, forwarding } = this.conditions;
+    const { haFlags, identity } = instance.host;
     const source = this.#configuredSource;
     const standby = this.#otherThan(source);
     const virtualOptions = (prefix: string, site: Site): string[] =>
@@ -142,8 +149,12 @@ export class World implements AsyncDisposable {
       `--source-endpoints=${source.clientUrls}`,
       `--log-max-size=${LOG_MAX_BYTES}`,
       `--http-token-file=${join(this.#dir, 'token')}`,
-      ...(instances > 1 ? ['--ha', `--instance-name=${instance.name}`] : []),
+      ...(instances > 1 ? ['--ha', `--instance-name=${instance.name}`, ...haFlags] : []),
       ...(this.isManual ? manual : [`--dest-endpoints=${standby.clientUrls}`]),
+      ...certificateFlags(
+        identity,
+        this.isManual ? ['source', 'peer'] : ['source', 'peer', 'dest'],
+      ),
       ...(this.isReplica && forwarding ? ['--forward-writes'] : []),
     ];
   }
@@ -206,9 +217,9 @@ export class World implements AsyncDisposable {
   }
 
   /** The instances have equal shares of a site's virtual members. */
-  #manualPorts({ virtualPorts }: Instance, { name }: Site): readonly VirtualPort[] {
+  #manualPorts({ host }: Instance, { name }: Site): readonly VirtualPort[] {
     const count = (this.conditions[name] + 1) / this.conditions.instances;
-    return name === 'a' ? virtualPorts.slice(0, count) : virtualPorts.slice(-count);
+    return name === 'a' ? host.virtualPorts.slice(0, count) : host.virtualPorts.slice(-count);
   }
 
   #otherThan(site: Site): Site {

@@ -86,18 +86,25 @@ export class Host implements Machine {
   }
 
   /** Silently drops everything that the host sends or receives, even within its site. */
-  async disconnect(): Promise<void> {
-    await this.namespace.nft(
-      'add table ip unplugged',
-      ...['input', 'output'].map(
-        hook => `add chain ip unplugged ${hook} { type filter hook ${hook} priority 0; }`,
-      ),
-      'add rule ip unplugged input iifname eth0 drop',
-      'add rule ip unplugged output oifname eth0 drop',
-    );
+  disconnect(): Promise<void> {
+    return this.dropOnly(['']);
   }
 
-  async reconnect(): Promise<void> {
-    await this.namespace.nft('add table ip unplugged', 'delete table ip unplugged');
+  reconnect(): Promise<void> {
+    return this.dropOnly([]);
+  }
+
+  /** Replaces the host's faults: it drops the packets that match any of these nftables expressions. */
+  async dropOnly(matches: readonly string[]): Promise<void> {
+    const chain = (hook: string, device: string): string[] => [
+      `add chain ip faults ${hook} { type filter hook ${hook} priority filter; }`,
+      ...matches.map(match => `add rule ip faults ${hook} ${device} eth0 ${match} drop`),
+    ];
+    await this.namespace.nft(
+      'add table ip faults',
+      'flush table ip faults',
+      ...chain('input', 'iifname'),
+      ...chain('output', 'oifname'),
+    );
   }
 }
