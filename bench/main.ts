@@ -16,6 +16,7 @@ import { failover } from './scenarios/failover.ts';
 import { growth } from './scenarios/growth.ts';
 import { history } from './scenarios/history.ts';
 import { kubernetes } from './scenarios/kubernetes.ts';
+import { lostSite } from './scenarios/lost-site.ts';
 import { micro } from './scenarios/micro.ts';
 import { mixed } from './scenarios/mixed.ts';
 import { replicaMode } from './scenarios/replica-mode.ts';
@@ -39,6 +40,7 @@ const SCENARIOS: readonly Scenario[] = [
   clientLatency,
   replicaSeeding,
   failover,
+  lostSite,
   history,
   endurance,
   sourceLoad,
