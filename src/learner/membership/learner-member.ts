@@ -2,6 +2,7 @@ import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
@@ -65,10 +66,12 @@ export interface FindLearnerOptions {
  * Also throws SEAT_SLOT_TAKEN, SOURCE_CLUSTER_MISMATCH or PEER_ELSEWHERE.
  */
 export async function findLearner(options: FindLearnerOptions): Promise<LearnerMembership> {
-  const { source, http, sourcePeers } = options;
-  const peers = await peersOf(options);
+  const { source, http, sourcePeers, signal } = options;
+  // At a lost site each endpoint takes seconds to fail, which a promotion must not wait for.
+  const peers = await orAborted(peersOf(options), signal);
   const stragglerMs = options.isReplacement ? STRAGGLER_MS : undefined;
-  const readViews = (): Promise<ClusterView[]> => discover(http, peers, stragglerMs);
+  const readViews = (): Promise<ClusterView[]> =>
+    orAborted(discover(http, peers, stragglerMs), signal);
   const found = membershipIn(options, await dropStaleViews(options, await readViews()));
   if (found !== undefined) return found;
   await untilMembersAreCurrent(options);

@@ -31,8 +31,9 @@ export class SourceDeadline {
     this.#contact = contact;
     const { silentMs = Number.POSITIVE_INFINITY } = contact;
     const observedMs = Math.min(silentMs, this.#startedMs - probe.listeningSinceMs);
-    // An idle source is silent between two heartbeats.
-    const overdueMs = observedMs - (probe.heartbeatMs ?? 0);
+    // An idle source is silent between two heartbeats, but answers a first connection at once.
+    const heartbeatMs = contact.silentMs === undefined ? 0 : (probe.heartbeatMs ?? 0);
+    const overdueMs = observedMs - heartbeatMs;
     const waitMs = Math.max(0, -overdueMs) + sourceWaitMs(overdueMs);
     // The wait only rejects on abort, which the requests report themselves.
     this.#passed = this.#wait(waitMs, probe, signal).catch(() => undefined);

@@ -22,6 +22,11 @@ import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 
 /** How long a join may fail before the source counts as down. It may just be electing a leader. */
 const OFFLINE_AFTER_MS = 3_000;
+/**
+ * The same for a join that has not failed yet, because at a lost site each endpoint takes 5 s to
+ * time out. It allows for one such endpoint.
+ */
+const SILENT_AFTER_MS = 6_000;
 
 /**
  * The roles of a direction that no other instance follows. The attempt to join the source continues
@@ -64,7 +69,9 @@ export class SingleInstance implements Instance {
     this.#offline = undefined;
     this.#changed.notify();
     this.#joining ??= this.#join();
-    await Promise.race([this.#joining, this.#changed.until(() => this.#offline !== undefined)]);
+    const timer = setTimeout(() => this.#goOffline(), SILENT_AFTER_MS);
+    const offline = this.#changed.until(() => this.#offline !== undefined);
+    await Promise.race([this.#joining, offline]).finally(() => clearTimeout(timer));
     if (this.#offline !== undefined) return { kind: 'source-unreachable' };
     this.#learner = await this.#joining;
     return { kind: 'joined' };
@@ -150,8 +157,11 @@ export class SingleInstance implements Instance {
   #onRetry(error: SyncerError): void {
     this.#context.errors.record(error);
     this.#giveUpIfPromoted();
-    const hasWaited = performance.now() - this.#joiningSinceMs >= OFFLINE_AFTER_MS;
-    if (hasWaited && this.#learner !== undefined) this.#offline ??= new AbortController();
+    if (performance.now() - this.#joiningSinceMs >= OFFLINE_AFTER_MS) this.#goOffline();
+  }
+
+  #goOffline(): void {
+    if (this.#learner !== undefined) this.#offline ??= new AbortController();
     this.#changed.notify();
   }
 

@@ -187,6 +187,8 @@ export class WatchSource implements SourceStream {
   }
 
   async stop(): Promise<void> {
+    // Ends the calls in flight, which a lost source would leave to time out.
+    this.#resources.client.close();
     await this.#running;
     await this.#resources.watchState.flush();
     await this.#resources.log.close();

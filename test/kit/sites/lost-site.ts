@@ -1,4 +1,5 @@
 import { Program } from '../program.ts';
+import type { Syncer } from '../syncer.ts';
 import { until } from '../until.ts';
 import type { SitePair, SitePairOptions } from './site-pair.ts';
 
@@ -30,11 +31,11 @@ export async function loseSourceSite(
   const promote = ['promote', '--accept-loss'];
   const inBackground = [...promote, '--leases-in-background'];
   const { syncer, syncers } = pair;
-  await syncers[1]?.until(({ ha }) => ha?.standby?.warm === true);
+  const passive = situation === 'ha' ? await warmPassive(syncers) : undefined;
   await pair.sites.a.disconnect();
   if (situation === 'running') return () => pair.command(inBackground);
   if (situation === 'ha')
-    return () => pair.command([...inBackground, `--http-token-file=${pair.tokenFile}`], syncers[1]);
+    return () => pair.command([...inBackground, `--http-token-file=${pair.tokenFile}`], passive);
 
   await syncer.kill();
   if (situation === 'stopped') return () => pair.command([...promote, ...pair.argsOf()]);
@@ -52,4 +53,13 @@ export async function loseSourceSite(
       : [`--dest-endpoints=${pair.urls(pair.destinationHosts, ['line'], 2379)}`];
   const args = [...promote, '--standby-only', ...standby];
   return () => new Program(args, {}, { ...syncerOptions, launcher });
+}
+
+async function warmPassive(syncers: readonly Syncer[]): Promise<Syncer | undefined> {
+  let passive: Syncer | undefined;
+  await until(async () => {
+    for (const syncer of syncers) if ((await syncer.status()).ha?.standby?.warm) passive = syncer;
+    return passive !== undefined;
+  }, 'a passive instance that can take over');
+  return passive;
 }

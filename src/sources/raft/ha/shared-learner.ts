@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
+import { orAborted } from '../../../base/util/or-aborted.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { joinSource, requireReachableMember } from '../../../learner/membership/join-source.ts';
 import {
@@ -76,7 +77,7 @@ interface SharedLearner extends LearnerMembership {
 export async function acquireSharedLearner(options: SharedLearnerOptions): Promise<SharedLearner> {
   const { client, recordKey, instanceId, advertiseUrls, logger } = options;
   const { record, destination } = await readLearnerRecord(client, recordKey);
-  const members = await findMembers(options, record?.memberId);
+  const members = await orAborted(findMembers(options, record?.memberId), options.signal);
   const plan = planLearner({
     record,
     members,
