@@ -1,14 +1,23 @@
 // @module-tag nightly
 // @module-tag sites
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { instancesIn, loseSourceSite, type Situation } from '../kit/sites/lost-site.ts';
 import { type Configuration, SitePair } from '../kit/sites/site-pair.ts';
+import { until } from '../kit/until.ts';
 
 async function expectFailover(configuration: Configuration, situation: Situation): Promise<void> {
   const options = { configuration, usesNames: true, instances: instancesIn(situation) };
   await using pair = await SitePair.start(options);
   for (const host of pair.syncerHosts) host.setNameServers(['a']);
   await pair.replicate();
+  for (const { dataDir } of pair.syncers) {
+    const stored = (): Promise<string> => readFile(join(dataDir, 'addresses.json'), 'utf8');
+    const wanted = situation === 'ha' ? pair.syncerHosts[0] : pair.destinationHosts[0];
+    await until(async () => (await stored()).includes(`"${wanted?.dnsName()}"`), 'the stored name');
+  }
   await using command = (await loseSourceSite(pair, situation, options))();
   expect(await command.exited(), command.stderr).toBe(0);
   expect(await pair.destination.etcdctl(['put', '/after', '1'])).toContain('OK');

@@ -1,12 +1,13 @@
 import { mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import type { Answer } from '../../src/base/net/name-service.ts';
 import { Resolver } from '../../src/base/net/resolver.ts';
 import { watchNames } from '../../src/server/status/name-watch.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
+import { useFakeClock } from '../kit/clock.ts';
 
 async function newDataDir(): Promise<DataDir> {
   const folder = await mkdtemp(join(tmpdir(), 'names-'));
@@ -38,6 +39,18 @@ test('a restarted process uses the stored addresses while no name server respond
   const { addresses, log } = await runWith(dataDir, { kind: 'failed', reason: 'no response' });
   expect(addresses).toEqual(['10.1.0.1']);
   expect(log).toEqual([expect.stringMatching(/DNS_FAILED.*b1 failed.*10.1.0.1 is still used/)]);
+});
+
+test('looks up a new host before the next refresh is due', async () => {
+  const { addresses: file } = await newDataDir();
+  useFakeClock();
+  const resolver = new Resolver({ find: async () => ({ kind: 'found', addresses: ['10.1.0.2'] }) });
+  const hosts: string[] = [];
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  await using _ = await watchNames({ resolver, file, hosts: () => hosts, logger });
+  hosts.push('active');
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(resolver.known).toEqual({ active: ['10.1.0.2'] });
 });
 
 test.each(['{"format":2,"names":{}}', '{"format":1,"names":{"b1":["b2"]}}', '{'])(

@@ -7,6 +7,8 @@ import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import { describeNameProblem } from './dns-status.ts';
 
 const REFRESH_MS = 30_000;
+/** How soon a new host, such as that of a newly active instance, is looked up. */
+const POLL_MS = 1_000;
 
 interface NameWatchOptions {
   readonly resolver: Resolver;
@@ -40,11 +42,19 @@ export async function watchNames(options: NameWatchOptions): Promise<AsyncDispos
     void writes.run(store);
   };
 
-  await resolver.refresh(hosts());
+  let last = { hosts: '', atMs: Number.NEGATIVE_INFINITY };
+  const refreshIfDue = async (): Promise<void> => {
+    const current = hosts();
+    if (current.join() === last.hosts && performance.now() - last.atMs < REFRESH_MS) return;
+    last = { hosts: current.join(), atMs: performance.now() };
+    await resolver.refresh(current);
+  };
+
+  await refreshIfDue();
   const subscription = resolver.onChange(onChange);
   // Look-ups may have ended before the directory was locked.
   if (Object.keys(resolver.known).length > 0) onChange();
-  const timer = setInterval(() => void resolver.refresh(hosts()), REFRESH_MS).unref();
+  const timer = setInterval(() => void refreshIfDue(), POLL_MS).unref();
   return {
     async [Symbol.asyncDispose]() {
       clearInterval(timer);
