@@ -15,9 +15,11 @@ import {
 
 /**
  * Go's HTTP server redirects a path with a double slash to its clean form. That makes an echo of
- * any client or peer port, and needs no login.
+ * any client or peer port, and needs no login. A client port closes the connection if the request
+ * line exceeds 4 KB (cmux), so a header fills the request, and HTML escaping fills the response.
  */
-const ECHO_PATH = `/version//${'x'.repeat(LARGE_BYTES)}`;
+const ECHO_PATH = `/version//${'&'.repeat(LARGE_BYTES / '&amp;'.length)}`;
+const PADDING = { 'X-Padding': 'x'.repeat(LARGE_BYTES) };
 
 /**
  * Returns a probe for each etcd server in the configuration.
@@ -49,7 +51,7 @@ export function etcdProbe({ url, files }: SecureServer, logger: Logger): PathPro
       const { material } = tls;
       tls.close();
       await new Promise<void>((resolve, reject) => {
-        const options = { agent: false, lookup, signal };
+        const options = { method: 'GET', agent: false, headers: PADDING, lookup, signal };
         const request = isSecure
           ? secureRequest(target, { ...options, ...material })
           : plainRequest(target, options);
