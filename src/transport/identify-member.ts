@@ -1,17 +1,11 @@
 import type { Member } from '../base/model/changes.ts';
-import { encodeMessage, message } from '../etcd/wire/raft-message.ts';
 import type { PeerRequests } from './types.ts';
 
 /*
  * Finds out which member listens at a peer URL. No response of etcd's peer port names the member, so
- * it can only be asked whether it is a certain one. The member logs a warning for a wrong guess, and
- * before 3.5.16 also for the right one. The likeliest member is therefore tried first.
+ * it can only be asked whether it is a certain one. The member logs a warning for each guess, so the
+ * likeliest member is tried first.
  */
-
-/** raftpb.MsgUnreachable. Raft discards it if it comes from the network. */
-const IGNORED_MESSAGE_TYPE = 10;
-/** The releases that are known to reject a message that is addressed to another member. */
-const CHECKS_RECIPIENT = /"etcdserver":"3\.(?:5\.(?:1[6-9]|[2-9]\d)|[6-9]\.|\d\d\.)/;
 
 /**
  * Returns the ID of the member at `url`, or undefined if it is none of `guesses`. Changes nothing at
@@ -29,18 +23,12 @@ export async function identifyMember(
     'X-Min-Cluster-Version': '3.0.0',
     'X-Etcd-Cluster-ID': clusterId.toString(16),
   };
-  const acceptsMessageTo = async (to: bigint): Promise<boolean> => {
-    const body = encodeMessage(message({ type: IGNORED_MESSAGE_TYPE, from: 0n, to }));
-    return (await http.post(at('/raft'), headers, body)).status === 204;
-  };
   // A member has a peer for every listed member but itself. Without X-Raft-To, it opens no stream.
   const lacksPeer = async (id: bigint): Promise<boolean> => {
     const { status, body } = await http.get(at(`/raft/stream/message/${id.toString(16)}`), headers);
     return status === 404 && body.includes('sender not found');
   };
-  const { body: version } = await http.get(at('/version'));
-  const isMember = CHECKS_RECIPIENT.test(version.toString()) ? acceptsMessageTo : lacksPeer;
-  for (const { id } of guesses) if (await isMember(id)) return id;
+  for (const { id } of guesses) if (await lacksPeer(id)) return id;
   return undefined;
 }
 
