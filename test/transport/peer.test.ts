@@ -9,6 +9,7 @@ import { MessageType } from '../../src/etcd/wire/types.ts';
 import { Peer } from '../../src/transport/peer.ts';
 import type { PeerHttp } from '../../src/transport/peer-http.ts';
 import { newTransportStats } from '../../src/transport/types.ts';
+import { until } from '../kit/until.ts';
 
 const ignore = (): void => undefined;
 const ack = (index: number) => message({ type: MessageType.AppResp, from: 9n, to: 1n, index });
@@ -31,7 +32,7 @@ test('messages that wait behind a slow POST move to the stream that the member o
     onStreamLost: ignore,
   });
   peer.send(ack(1));
-  await vi.waitUntil(() => post.mock.calls.length > 0);
+  await until(() => post.mock.calls.length > 0, 'a POST');
   for (const index of [2, 3]) peer.send(ack(index));
   const stream = new PassThrough();
   peer.attach('msgapp', new PassThrough() as unknown as ServerResponse);

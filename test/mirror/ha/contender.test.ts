@@ -116,8 +116,9 @@ test.each([
     const leading = contender.run(async ({ data }) => await closeStorage(data));
     await until(() => contender.isWarm, 'the passive instance to follow the active one');
     await http.close();
+    // The polls continue until the lease expires. A gap in them would be a destination outage.
+    await vi.advanceTimersByTimeAsync(seconds * 1_000);
     destination.leader = undefined;
-    vi.advanceTimersByTime(seconds * 1_000);
     // Long enough for an instance that waits for the others to campaign too.
     await vi.advanceTimersByTimeAsync(1_000);
     await leading;

@@ -138,6 +138,8 @@ describe('preflight', () => {
     expect(first.states).toEqual({
       operators: 'HTTP_FORBIDDEN',
       'http port': 'ok',
+      MTU: 'ok',
+      'source peer MTU': 'ok',
       'disk space': 'ok',
       disk: expect.stringMatching(/^(ok|DISK_SLOW)$/),
       'source members': 'ok',
