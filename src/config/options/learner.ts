@@ -16,7 +16,7 @@ export const LEARNER_OPTIONS = {
     schema: list(dialedPeerUrl),
     default: [],
     placeholder: '<urls>',
-    help: "peer URLs of the learner, at which the source's members reach etcd-syncer (default: --listen-peer-urls)",
+    help: "peer URLs of the learner, at which the source's members reach etcd-syncer, in order of preference (default: --listen-peer-urls)",
     commands: COMMANDS_USING.learner,
     appliesTo: APPLIES.learner,
   },

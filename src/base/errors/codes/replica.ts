@@ -121,7 +121,7 @@ export const REPLICA_ERRORS = {
     what: 'etcd-syncer could not compare the revisions or hashes of source and standby. Until it succeeds, a difference would go undetected.',
     why: 'A peer URL of the source or the standby does not answer requests for /members/hashkv, or the source does not serve reads at --source-endpoints.',
     action:
-      "Test the URL in the message from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If a single-member source advertises a peer URL that this host cannot reach, restart etcd-syncer with a reachable one in --source-peers.",
+      "Test the URL in the message from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the source advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/networks.md).",
     effect: 'reported',
     appliesTo: ['replica'],
   },
