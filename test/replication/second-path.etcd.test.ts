@@ -1,5 +1,6 @@
 // @module-tag nightly
 // @module-tag sites
+
 import { expect, test } from 'vitest';
 import type { Status } from '../../src/server/status/status.ts';
 import { type Configuration, SitePair } from '../kit/sites/site-pair.ts';

@@ -1,5 +1,6 @@
 // @module-tag nightly
 // @module-tag sites
+
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, test } from 'vitest';

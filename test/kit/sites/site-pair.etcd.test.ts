@@ -1,5 +1,6 @@
 // @module-tag nightly
 // @module-tag sites
+
 import { expect, test } from 'vitest';
 import { CONFIGURATIONS, SitePair } from './site-pair.ts';
 

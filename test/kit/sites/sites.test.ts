@@ -1,5 +1,6 @@
 // @module-tag ci
 // @module-tag sites
+
 import { spawn } from 'node:child_process';
 import type { Socket as UdpSocket } from 'node:dgram';
 import { once } from 'node:events';
