@@ -1,7 +1,7 @@
 // Reads a sample's history with `history` and `restore`.
 import { join } from 'node:path';
 import { binariesFor } from '../kit/binaries.ts';
-import { cleanEnvironment } from '../kit/cluster.ts';
+import { cleanEnvironment, onLoopback } from '../kit/cluster.ts';
 import { freePort } from '../kit/ports.ts';
 import { runCommand } from '../kit/run-command.ts';
 import type { Sample } from './sample.ts';
@@ -41,7 +41,13 @@ export async function restoredValue(
   const flags = [`--data-dir=${sample.dataDir()}`, `--out=${file}`];
   await sample.output(['restore', `--revision=${revision}`, ...flags]);
   const { etcd, etcdctl } = await binariesFor('3.5');
-  const server = new SampleServer(name, etcd, sample.dir, await freePort(), await freePort(), []);
+  const server = new SampleServer(
+    name,
+    etcd,
+    sample.dir,
+    onLoopback(await freePort(), await freePort()),
+    [],
+  );
   const member = [
     `--name=${name}`,
     `--data-dir=${server.dataDir}`,
