@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
 import { Program } from '../../kit/program.ts';
 import type { Syncer } from '../../kit/syncer.ts';
@@ -126,16 +127,22 @@ test('instances find and follow each other with TLS on the peer and HTTP ports',
 });
 
 test('an instance that loses the source yields to one that has it', async () => {
-  await using ha = await HaInstances.create({ programs });
+  // The source advertises the link, so that the first instance has no other path to fall back to.
+  await using outbound = await FaultLink.start();
+  const advertisePeer = async (url: string) => {
+    outbound.target = url;
+    return outbound.url;
+  };
+  await using source = await EtcdCluster.start({ programs, advertisePeer });
+  await using ha = await HaInstances.create({ programs, source });
   const [first, second] = ha.instances;
-  await using outbound = await FaultLink.start(ha.pair.source.members[0]?.peerUrl);
   await using inbound = await FaultLink.start(first.peerUrl);
   ha.start(first, [
-    `--source-peers=${outbound.url}`,
     `--initial-advertise-peer-urls=${inbound.url}`,
     '--source-election-timeout=500ms',
   ]);
   await first.caughtUp();
+  ha.start(second, [`--source-peers=${source.members[0]?.peerUrl}`]);
   expect((await ha.settle()).active).toBe(first);
 
   for (const link of [outbound, inbound]) link.set({ holds: 'both' });
