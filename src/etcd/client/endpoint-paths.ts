@@ -107,7 +107,10 @@ export class EndpointPaths {
   async #verify(endpoint: string): Promise<void> {
     this.#survey = this.#currentSurvey ?? (await this.#surveyCurrent());
     const { clusterId } = this.#survey;
-    const found = toId((await this.#listIfPermitted(endpoint))?.header?.cluster_id);
+    const listed = await this.#listIfPermitted(endpoint);
+    const found = toId(listed?.header?.cluster_id);
+    // A grpc-proxy answers this itself, also when it cannot reach its cluster or renew leases.
+    if (listed !== undefined && found === 0n) throw new Error(`${endpoint} is a proxy`);
     if (found !== clusterId && found !== 0n && clusterId !== 0n)
       throw new Error(`${endpoint} belongs to another cluster`);
   }
