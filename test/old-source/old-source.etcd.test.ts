@@ -192,6 +192,9 @@ test.concurrent('after --standby-only, a mirror watches with or without its data
   const { source, destination, syncer } = pair;
   syncer.start();
   await syncer.caughtUp();
+  // With an empty source, the destination may not have a whole checkpoint yet.
+  await run(source, 'put kept v');
+  await until(async () => (await destination.etcdctl(['get', 'kept'])) !== '', 'the first key');
   await syncer.kill();
   await run(source, 'put lost v');
   const standby = `--dest-endpoints=${destination.endpoints.join()}`;
@@ -209,8 +212,8 @@ test.concurrent('after --standby-only, a mirror watches with or without its data
   ]);
   for (const instance of [fresh, syncer]) {
     instance.start(['--after-promote']);
-    await untilSaved(instance, 2);
-    expect(changesIn(instance.dataDir, 'old-source')).toEqual(['2 put lost']);
+    await untilSaved(instance, 3);
+    expect(changesIn(instance.dataDir, 'old-source')).toEqual(['3 put lost']);
     expect((await instance.status()).verdict?.state).toBe('warning');
   }
 
