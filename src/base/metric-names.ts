@@ -146,7 +146,7 @@ export const METRICS = {
       'Source transactions that were split into several destination transactions.',
     ),
     etcd_syncer_bootstrap_done: gauge(
-      'Rows read or keys compared so far while a snapshot is written to the destination; otherwise 0.',
+      'Bytes received (step `saving`), rows read or keys compared so far while a snapshot is copied; otherwise 0.',
       'step',
     ),
     etcd_syncer_bootstrap_expected: gauge(

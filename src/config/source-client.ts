@@ -1,5 +1,6 @@
 import { toSyncerError } from '../base/errors/errors.ts';
 import { type TlsErrorHandler, TlsSource } from '../base/tls/tls.ts';
+import { ResponseCompression } from '../etcd/client/compression.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { Context } from './context.ts';
@@ -27,6 +28,9 @@ export async function openSourceClient(
     ...login,
     ...(options.deadlineMs === undefined ? {} : { deadlineMs: options.deadlineMs }),
     usesHttp2: options.usesHttp2 === true,
+    compression: options.usesHttp2
+      ? new ResponseCompression(config.compression, logger)
+      : undefined,
     clusterId: options.clusterId,
     side: 'source',
   });

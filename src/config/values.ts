@@ -169,6 +169,12 @@ export const size = z
     return Math.floor(Number(amount) * base ** POWERS.indexOf(unit.toUpperCase()));
   });
 
+/** Bytes per second, or 0 for no limit. A slower transfer would look stalled to both of its ends. */
+export const rateLimit = size.refine(
+  bytes => bytes === 0 || bytes >= 100_000,
+  'must be 0 or at least 100KB',
+);
+
 /**
  * The size limit of the local log. The learner acknowledges entries only after storing them, so the
  * log must fit a few of the raft leader's append messages, or replication could never advance.

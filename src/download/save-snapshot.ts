@@ -3,47 +3,115 @@ import { createWriteStream } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import type { ServiceError } from '@grpc/grpc-js';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { EMPTY_BYTES } from '../base/model/bytes.ts';
 import { diskSpaceShortage } from '../base/util/files.ts';
+import { orAborted } from '../base/util/or-aborted.ts';
 import { pause } from '../base/util/pause.ts';
+import { isGzipRefused } from '../etcd/client/compression.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { fromGrpcError } from '../etcd/client/grpc-errors.ts';
 import { toId } from '../etcd/client/int64.ts';
-import { Reader } from '../etcd/wire/cursor.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
 import type { DatabaseSizes } from './database-sizes.ts';
+import { LinkProbe } from './link-probe.ts';
+import { SnapshotStalled, streamSnapshot } from './snapshot-stream.ts';
 import { type TransferSample, transferAbortReason } from './transfer-limit.ts';
+import type { TransferPolicy } from './transfer-policy.ts';
+import { TransferProgress } from './transfer-progress.ts';
 
 const QUOTA_POLL_MS = 1_000;
 /** Chunks arrive 32 KB at a time, and are buffered up to this size for the disk. */
 const WRITE_BYTES = 4 * 1024 * 1024;
+const STALLED_MS = 20_000;
+/** How often a stalled download starts again on a new connection, before it fails. */
+const MAX_RESTARTS = 2;
 
 export interface SaveOptions {
   readonly client: EtcdClient;
   readonly sizes: Pick<DatabaseSizes, 'read'>;
   /** The snapshot directory. The next start removes unfinished files from it. */
   readonly dir: string;
-  /** Called with the bytes received so far, and the total. */
-  readonly onProgress: (bytes: number, totalBytes: number) => void;
+  readonly policy: TransferPolicy;
+  /** Called with the bytes received so far, and the total. The count falls after a restart. */
+  readonly onProgress?: (bytes: number, totalBytes: number) => void;
+  /** For an operation that cannot wait: it fails with this error instead of starting again. */
+  readonly stall?: { readonly timeoutMs: number; readonly error: SyncerError };
   readonly signal: AbortSignal;
 }
 
 /**
- * Downloads a snapshot from a source member, as `etcdctl snapshot save` does, and returns its path.
+ * `measure` is uncompressed, and gives up as soon as gzip would be faster. `probe` also gives up as
+ * soon as it would not.
+ */
+type Method = 'plain' | 'gzip' | 'measure' | 'probe';
+
+/** Ends an uncompressed download with the result of its measurement. */
+class Measured extends Error {
+  readonly prefersGzip: boolean;
+
+  constructor(prefersGzip: boolean) {
+    super('the link has been measured');
+    this.prefersGzip = prefersGzip;
+  }
+}
+
+/**
+ * Downloads a snapshot from a member, as `etcdctl snapshot save` does, and returns its path. It uses
+ * gzip as the policy says, and falls back to a plain transfer if the member refuses that.
  *
  * A member cannot reuse freed pages while it sends a snapshot, so its database grows with every
  * write. The transfer is aborted with SOURCE_SPACE before the database nears its quota. Throws
  * SNAPSHOT_WRITE if the file cannot be written.
  */
 export async function saveSnapshot(options: SaveOptions): Promise<string> {
-  const { client, dir, signal } = options;
+  const { policy, stall } = options;
+  const { compression, logger } = policy;
+  let method: Method = ({ auto: 'measure', on: 'gzip', off: 'plain' } as const)[compression];
+  for (let restarts = 0; ; ) {
+    try {
+      return await download(options, method);
+    } catch (error) {
+      const reason = errorText(error);
+      if (error instanceof Measured) {
+        logger.info('the link is the limit, downloading the snapshot again with gzip');
+        method = 'gzip';
+      } else if (method === 'gzip' && isGzipRefused(error)) {
+        logger.info({ reason }, 'the member refuses gzip, downloading the snapshot without it');
+        method = 'plain';
+      } else if (!(error instanceof SnapshotStalled)) throw error;
+      else if (stall !== undefined || restarts === MAX_RESTARTS) throw stall?.error ?? error;
+      else {
+        logger.warn({ reason }, 'the snapshot download has stalled, starting again');
+        restarts += 1;
+      }
+    }
+  }
+}
+
+/** Like `saveSnapshot`, but tries only once, and only with gzip. */
+export function saveGzipSnapshot(options: SaveOptions): Promise<string> {
+  return download(options, 'gzip');
+}
+
+/** Downloads the start of a snapshot, and returns true if the whole would arrive sooner in gzip. */
+export async function probeLink(options: SaveOptions): Promise<boolean> {
+  try {
+    await rm(await download(options, 'probe'));
+    return false;
+  } catch (error) {
+    if (error instanceof Measured) return error.prefersGzip;
+    throw error;
+  }
+}
+
+async function download(options: SaveOptions, method: Method): Promise<string> {
+  const { dir, signal } = options;
+  // Other calls do not queue behind the snapshot, and closing the connection frees the member at once.
+  using client = options.client.onNewConnection();
   const file = join(dir, `${RECEIVING_PREFIX}${randomUUID()}.db`);
   const quotaAbort = new AbortController();
   const combined = AbortSignal.any([signal, quotaAbort.signal]);
   const received = { bytes: 0 };
-  const { header, dbSize } = await client.status();
+  const { header, dbSize } = await orAborted(client.status(), signal);
   const memberId = toId(header?.member_id);
   const watching = watchQuota(options, memberId, received, combined)
     .then(reason => quotaAbort.abort(reason))
@@ -54,14 +122,12 @@ export async function saveSnapshot(options: SaveOptions): Promise<string> {
     const shortage = await diskSpaceShortage(dir, Number(dbSize ?? 0));
     if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
     const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });
-    await pipeline(snapshotChunks(options, received, combined), out);
-    // A cancelled stream may end as if it were complete.
-    combined.throwIfAborted();
+    await pipeline(snapshotChunks({ ...options, client, signal: combined }, method, received), out);
     return file;
   } catch (error) {
     await rm(file, { force: true });
     combined.throwIfAborted();
-    if (error instanceof SyncerError) throw error;
+    if (error instanceof SyncerError || error instanceof Measured) throw error;
     const text = `${file}: ${errorText(error)}`;
     throw new SyncerError('SNAPSHOT_WRITE', text, { file }, { cause: error });
   } finally {
@@ -72,26 +138,27 @@ export async function saveSnapshot(options: SaveOptions): Promise<string> {
 
 /** Yields the bytes of the database as they arrive, followed by its hash. */
 async function* snapshotChunks(
-  { client, onProgress }: SaveOptions,
+  { client, policy, onProgress, stall, signal }: SaveOptions,
+  method: Method,
   received: { bytes: number },
-  signal: AbortSignal,
 ): AsyncGenerator<Uint8Array> {
-  const stream = await client.snapshot();
-  const cancel = (): void => stream.cancel();
-  signal.addEventListener('abort', cancel);
-  if (signal.aborted) cancel();
-  try {
-    for await (const response of stream) {
-      const { blob, remaining } = decodeChunk(response as Buffer);
-      received.bytes += blob.length;
-      onProgress(received.bytes, received.bytes + remaining);
-      yield blob;
-    }
-  } catch (error) {
-    throw fromGrpcError(error as ServiceError, 'Maintenance/Snapshot', client.endpoint, 'source');
-  } finally {
-    signal.removeEventListener('abort', cancel);
-    cancel();
+  const { limiter, logger } = policy;
+  const isGzip = method === 'gzip';
+  const probe = method === 'measure' || method === 'probe' ? new LinkProbe() : undefined;
+  const what = `downloading a snapshot${isGzip ? ' with gzip' : ''}`;
+  const progress = new TransferProgress({ logger, what });
+  const stalledMs = stall?.timeoutMs ?? STALLED_MS;
+  for await (const chunk of streamSnapshot(client, { isGzip, limiter, stalledMs, signal })) {
+    // The first chunk also waits for the member to commit its database.
+    const waitedMs = received.bytes === 0 ? 0 : chunk.waitedMs;
+    received.bytes += chunk.blob.length;
+    const totalBytes = received.bytes + chunk.remainingBytes;
+    progress.report(received.bytes, totalBytes);
+    onProgress?.(received.bytes, totalBytes);
+    const choice = probe?.add(chunk.blob, waitedMs, totalBytes);
+    if (choice === 'gzip' || (choice === 'plain' && method === 'probe'))
+      throw new Measured(choice === 'gzip');
+    yield chunk.blob;
   }
 }
 
@@ -117,17 +184,4 @@ async function watchQuota(
     }
     await pause(QUOTA_POLL_MS, signal);
   }
-}
-
-/** etcdserverpb.SnapshotResponse: 2 remaining_bytes, 3 blob. */
-function decodeChunk(response: Buffer): { readonly blob: Uint8Array; readonly remaining: number } {
-  const reader = new Reader(response);
-  let [blob, remaining] = [EMPTY_BYTES, 0];
-  while (!reader.done) {
-    const tag = reader.tag();
-    if (tag === 0x10) remaining = reader.uint();
-    else if (tag === 0x1a) blob = reader.slice();
-    else reader.skip(tag);
-  }
-  return { blob, remaining };
 }

@@ -3,13 +3,12 @@ import type { Context } from '../config/context.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import { DatabaseSizes } from '../download/database-sizes.ts';
 import { saveSnapshot } from '../download/save-snapshot.ts';
+import { transferPolicyOf } from '../download/transfer-policy.ts';
 import { toNumber } from '../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import type { RecordedLog } from '../history/record/log-tap.ts';
 import type { Storage } from '../storage/data-dir/storage.ts';
 import { minLeaseTtlOf } from './node/source-versions.ts';
-
-const STALLED_MS = 60_000;
 
 /** Describes a learner's log and its source to the history. */
 export function recordedLog(context: Context, storage: Storage, clusterId: bigint): RecordedLog {
@@ -24,20 +23,9 @@ export function recordedLog(context: Context, storage: Storage, clusterId: bigin
       throw new Error(text);
     }
     const sizes = await DatabaseSizes.open(context);
-    const stalled = new AbortController();
-    const onStalled = (): void =>
-      stalled.abort(new Error('the source stopped sending its snapshot'));
-    const timer = setTimeout(onStalled, STALLED_MS);
     try {
-      return await saveSnapshot({
-        client,
-        sizes,
-        dir,
-        onProgress: () => timer.refresh(),
-        signal: AbortSignal.any([signal, stalled.signal]),
-      });
+      return await saveSnapshot({ client, sizes, dir, policy: transferPolicyOf(context), signal });
     } finally {
-      clearTimeout(timer);
       sizes.close();
     }
   };

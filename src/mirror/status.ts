@@ -13,7 +13,8 @@ import type { Pipeline } from './pipeline/pipeline.ts';
  */
 
 export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
-  const { source, destination, lag, progress, stall, confirmed } = pipeline;
+  const { source, destination, lag, stall, confirmed } = pipeline;
+  const progress = pipeline.progress ?? source.incomingSnapshot?.transfer;
   const { committed } = source;
   const { backlog, isBacklogFull, received, status, sections } = source.stats();
   const entries = countEntriesBetween(confirmed, pipeline.sourceCommitted);

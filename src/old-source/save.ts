@@ -6,6 +6,7 @@ import { orAborted } from '../base/util/or-aborted.ts';
 import type { Config } from '../config/options.ts';
 import type { DatabaseSizes } from '../download/database-sizes.ts';
 import { saveSnapshot } from '../download/save-snapshot.ts';
+import type { TransferPolicy } from '../download/transfer-policy.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
@@ -28,6 +29,7 @@ export interface SaveOptions {
   readonly from: { readonly client: EtcdClient; readonly name: string; readonly revision: number };
   /** Monitors the old source's quota during the download. A fenced cluster does not need that. */
   readonly sizes?: Pick<DatabaseSizes, 'read'>;
+  readonly policy: TransferPolicy;
   readonly promoted: EtcdClient;
   /** Replaced if it exists. */
   readonly folder: string;
@@ -70,7 +72,7 @@ export async function saveOldSource(options: SaveOptions): Promise<SavedData> {
   return saved;
 }
 
-type DownloadOptions = Pick<SaveOptions, 'from' | 'sizes' | 'folder' | 'signal'>;
+type DownloadOptions = Pick<SaveOptions, 'from' | 'sizes' | 'policy' | 'folder' | 'signal'>;
 
 /** Writes snapshot.db into a new folder, and checks it. The caller must sync the folder. */
 export async function downloadSnapshot(options: DownloadOptions): Promise<SnapshotFile> {
@@ -88,18 +90,14 @@ export async function downloadSnapshot(options: DownloadOptions): Promise<Snapsh
   throw new SyncerError('FAILBACK_FAILED', text);
 }
 
-async function download({ from, sizes, folder, signal }: DownloadOptions): Promise<string> {
-  const stalled = new AbortController();
-  const text = `${from.name} stopped sending its snapshot`;
-  const timer = setTimeout(
-    () => stalled.abort(new SyncerError('FAILBACK_FAILED', text)),
-    STALLED_MS,
-  );
-  return await saveSnapshot({
+function download({ from, sizes, policy, folder, signal }: DownloadOptions): Promise<string> {
+  const error = new SyncerError('FAILBACK_FAILED', `${from.name} stopped sending its snapshot`);
+  return saveSnapshot({
     client: from.client,
     sizes: sizes ?? { read: async () => [] },
     dir: folder,
-    onProgress: () => timer.refresh(),
-    signal: AbortSignal.any([signal, stalled.signal]),
-  }).finally(() => clearTimeout(timer));
+    policy,
+    stall: { timeoutMs: STALLED_MS, error },
+    signal,
+  });
 }

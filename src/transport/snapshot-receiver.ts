@@ -8,6 +8,7 @@ import { SnapshotMessageParser } from '../etcd/wire/snapshot-message-parser.ts';
 import { type Message, MessageType } from '../etcd/wire/types.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
 import { WriteBehind } from '../storage/snapshot/write-behind.ts';
+import type { SnapshotObserver } from './types.ts';
 
 /**
  * A sender that is silent for this long is disconnected. Time spent writing to the local disk does
@@ -33,6 +34,8 @@ const SPACE_CHECK_BYTES = 64 * 1024 * 1024;
 const BBOLT_MAGIC = 0xed0cdaed;
 const META_MAGIC_AT = 16;
 const META_PAGE_SIZE_AT = 24;
+const META_PAGE_COUNT_AT = 56;
+const META_BYTES = 64;
 const MIN_PAGE_BYTES = 1_024;
 const MAX_PAGE_BYTES = 64 * 1024;
 const MIN_PAGES = 4;
@@ -73,17 +76,27 @@ export class SnapshotWriteError extends Error {
 export async function receiveSnapshot(
   request: IncomingMessage,
   options: SnapshotReceiverOptions,
+  observer?: SnapshotObserver,
 ): Promise<ReceivedSnapshot> {
   const body = new SnapshotBody(options);
   // Save the socket now: `request.socket` may be unset once the request is aborted.
   const { socket } = request;
   socket.setTimeout(IDLE_MS);
   try {
+    let readyMs: number | undefined;
     for await (const chunk of request) {
+      const waitedMs = readyMs === undefined ? 0 : performance.now() - readyMs;
       socket.setTimeout(WRITE_TIMEOUT_MS);
       await body.feed(chunk as Buffer).catch((error: unknown) => {
         throw error instanceof WireError ? error : new SnapshotWriteError(error);
       });
+      const { message, bytes, totalBytes } = body;
+      if (observer !== undefined && message !== undefined && bytes > 0) {
+        socket.setTimeout(0);
+        await observer({ message, data: chunk as Buffer, bytes, totalBytes, waitedMs });
+        if (socket.destroyed) throw new Error('the connection was closed');
+        readyMs = performance.now();
+      }
       socket.setTimeout(IDLE_MS);
     }
     socket.setTimeout(CHECK_TIMEOUT_MS);
@@ -112,6 +125,8 @@ class SnapshotBody {
   #message: Message | undefined;
   #file: OpenFile | undefined;
   #bytes = 0;
+  /** The first META_BYTES of the database. */
+  #head = Buffer.alloc(0);
   /** The file size up to which free disk space has been checked. */
   #spaceCheckedBytes = 0;
 
@@ -120,6 +135,21 @@ class SnapshotBody {
     const { maxMessageBytes: maxKeptBytes, maxSnapshotBytes: maxBytes } = options;
     this.#parser = new SnapshotMessageParser({ maxKeptBytes, maxBytes });
     this.#path = join(options.dir, `${RECEIVING_PREFIX}${Date.now()}.db`);
+  }
+
+  get message(): Message | undefined {
+    return this.#message;
+  }
+
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** The request has no Content-Length. This figure is unverified, and serves only for estimates. */
+  get totalBytes(): number {
+    const head = this.#head;
+    if (head.length < META_BYTES) return 0;
+    return head.readUInt32LE(META_PAGE_SIZE_AT) * head.readUInt32LE(META_PAGE_COUNT_AT);
   }
 
   async feed(chunk: Uint8Array): Promise<void> {
@@ -162,6 +192,8 @@ class SnapshotBody {
   }
 
   async #write(chunk: Uint8Array): Promise<void> {
+    if (this.#bytes < META_BYTES)
+      this.#head = Buffer.concat([this.#head, chunk.subarray(0, META_BYTES)]);
     this.#bytes += chunk.length;
     if (this.#bytes > this.#options.maxSnapshotBytes) {
       throw new Error(`the snapshot exceeds the limit of ${this.#options.maxSnapshotBytes} bytes`);

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { backoffMs } from '../base/util/backoff.ts';
@@ -13,7 +14,12 @@ import {
   SnapshotWriteError,
 } from './snapshot-receiver.ts';
 import type { TermVerifier } from './term-verifier.ts';
-import type { SnapshotTransfer, TransportEvents, TransportStats } from './types.ts';
+import type {
+  SnapshotObserver,
+  SnapshotTransfer,
+  TransportEvents,
+  TransportStats,
+} from './types.ts';
 
 /** The backoff grows to at most this multiple of its first value. */
 const MAX_REFUSAL_GROWTH = 8;
@@ -23,6 +29,8 @@ const MAX_REFUSAL_MS = 60 * 60_000;
  * immediately.
  */
 const BUSY_MS = 5_000;
+/** Time for a response to reach the sender. Closing a connection with unread data resets it. */
+const DISMISS_MS = 2_000;
 
 export interface SnapshotRouteOptions {
   readonly receiver: SnapshotReceiverOptions;
@@ -90,13 +98,15 @@ export class SnapshotRoute {
     const { logger, stats, receiver, onSnapshot, refuse } = this.#options;
     const { socket } = request;
     const startMs = performance.now();
-    const transfer = new Transfer(request);
+    const transfer = new Transfer(request, response);
     let received: ReceivedSnapshot;
     this.#sender = socket;
     this.#transfer = transfer;
     try {
       this.#options.onStarted?.(transfer);
-      received = await receiveSnapshot(request, receiver).finally(() => transfer.end());
+      received = await receiveSnapshot(request, receiver, transfer.observer).finally(() =>
+        transfer.end(),
+      );
       stats.receivedBytes += received.bytes;
       stats.receivedMessages += 1;
       const { index, term } = received.message.snapshot ?? {};
@@ -105,6 +115,10 @@ export class SnapshotRoute {
       await onSnapshot(received.message, received.file);
     } catch (error) {
       this.#sender = undefined;
+      if (transfer.isDismissed) {
+        this.#refusals = 0;
+        return;
+      }
       const tookMs = performance.now() - startMs;
       const reason = error instanceof SnapshotWriteError ? error.cause : transfer.reason;
       if (reason !== undefined) {
@@ -176,16 +190,21 @@ export class SnapshotRoute {
 class Transfer implements SnapshotTransfer {
   readonly from: bigint;
   readonly #socket: Socket;
+  readonly #response: ServerResponse;
   readonly #startBytes: number;
   readonly #end = new AbortController();
   /** The reason that was passed to `abort`. */
   reason: Error | undefined;
   backoffMs = 0;
+  observer: SnapshotObserver | undefined;
+  isDismissed = false;
 
-  constructor({ headers, socket }: IncomingMessage) {
+  constructor({ headers, socket }: IncomingMessage, response: ServerResponse) {
     this.from = BigInt(`0x${String(headers['x-server-from'])}`);
     this.#socket = socket;
+    this.#response = response;
     this.#startBytes = socket.bytesRead;
+    response.once('close', () => this.end());
   }
 
   get ended(): AbortSignal {
@@ -198,6 +217,18 @@ class Transfer implements SnapshotTransfer {
     if (this.ended.aborted) return;
     this.reason = reason;
     this.backoffMs = minWaitMs;
+    this.#socket.destroy();
+  }
+
+  observe(observer: SnapshotObserver): void {
+    this.observer = observer;
+  }
+
+  /** After a broken connection instead, the member would count the learner as inactive. */
+  async dismiss(): Promise<void> {
+    this.isDismissed = true;
+    this.#response.writeHead(204).end();
+    await sleep(DISMISS_MS, undefined, { ref: false });
     this.#socket.destroy();
   }
 

@@ -39,7 +39,25 @@ export interface SnapshotTransfer {
    * @param backoffMs minimum time before another snapshot is accepted
    */
   abort(reason: Error, backoffMs?: number): void;
+  /**
+   * Passes each part of the database to `observer`. Nothing more is read until its promise resolves,
+   * and that time does not count as a stall.
+   */
+  observe(observer: SnapshotObserver): void;
+  /** Tells the member that the snapshot has arrived, without reading the rest. */
+  dismiss(): Promise<void>;
 }
+
+export type SnapshotObserver = (chunk: {
+  readonly message: Message;
+  readonly data: Uint8Array;
+  /** Of the database so far. */
+  readonly bytes: number;
+  /** As the database's first page says; 0 if not known yet. */
+  readonly totalBytes: number;
+  /** Time spent waiting for the network since the previous chunk. */
+  readonly waitedMs: number;
+}) => Promise<void>;
 
 /**
  * Callbacks from the learner's peer transport (etcd's rafthttp protocol) to the raft source, which

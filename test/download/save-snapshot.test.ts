@@ -1,8 +1,11 @@
 import { readdirSync, readFileSync } from 'node:fs';
-import { Readable } from 'node:stream';
+import { status } from '@grpc/grpc-js';
+import { pino } from 'pino';
 import { describe, expect, test } from 'vitest';
+import { SyncerError } from '../../src/base/errors/errors.ts';
 import type { DatabaseSize } from '../../src/download/database-sizes.ts';
 import { saveSnapshot } from '../../src/download/save-snapshot.ts';
+import type { StreamListener } from '../../src/etcd/client/connection.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { Folder } from '../storage/snapshot/file.ts';
 import { field } from '../storage/snapshot/records.ts';
@@ -10,25 +13,39 @@ import { field } from '../storage/snapshot/records.ts';
 const MIB = 1024 * 1024;
 
 /** A member that streams these parts and then behaves as `last` specifies. */
-function memberWith(parts: readonly Buffer[], last: 'end' | 'silence' | 'failure') {
-  let isCancelled = false;
-  const answers = async function* answers() {
-    yield* parts;
-    if (last === 'failure') throw Object.assign(new Error('14 UNAVAILABLE: gone'), { code: 14 });
-    while (last === 'silence' && !isCancelled) await new Promise(resolve => setTimeout(resolve, 5));
+function memberWith(
+  parts: Buffer[],
+  last: 'end' | 'silence' | 'failure',
+  { refusesGzip = false } = {},
+) {
+  const calls: { isGzip: boolean; isCancelled: boolean }[] = [];
+  const snapshot = async (isGzip: boolean, { onMessage, onEnd }: StreamListener) => {
+    const call = { isGzip, isCancelled: false };
+    calls.push(call);
+    setImmediate(() => {
+      if (isGzip && refusesGzip)
+        return onEnd(new SyncerError('SOURCE_REFUSED', 'no', { status: status.UNIMPLEMENTED }));
+      for (const each of parts) onMessage(each);
+      if (last === 'failure') onEnd(new SyncerError('SOURCE_UNREACHABLE', 'gone'));
+      if (last === 'end') onEnd(undefined);
+    });
+    const cancel = () => Object.assign(call, { isCancelled: true });
+    return { receivedBytes: 0, pause() {}, resume() {}, cancel };
   };
-  const stream = Object.assign(Readable.from(answers()), {
-    cancel: () => {
-      isCancelled = true;
-    },
-  });
-  const client = {
+  const connection = {
     endpoint: 'http://a:2379',
     status: async () => ({ header: { member_id: 1 } }),
-    snapshot: async () => stream,
-  } as unknown as EtcdClient;
-  return { client, wasCancelled: () => isCancelled };
+    snapshot,
+    [Symbol.dispose]() {},
+  };
+  return { client: { onNewConnection: () => connection } as unknown as EtcdClient, calls };
 }
+
+const policy = {
+  compression: 'auto',
+  limiter: undefined,
+  logger: pino({ enabled: false }),
+} as const;
 
 const part = (text: string, remaining: number): Buffer =>
   Buffer.concat([field(2, remaining), field(3, text)]);
@@ -52,6 +69,7 @@ describe('a snapshot requested from the source', () => {
       client,
       sizes: sizesOf(MIB),
       dir: folder.path('snapshot'),
+      policy,
       onProgress: (...progress) => reports.push(progress),
       signal: new AbortController().signal,
     });
@@ -65,16 +83,41 @@ describe('a snapshot requested from the source', () => {
 
   test("is cancelled before the member's database is full", async () => {
     using folder = new Folder();
-    const { client, wasCancelled } = memberWith([part('data', 6)], 'silence');
+    const { client, calls } = memberWith([part('data', 6)], 'silence');
     const saving = saveSnapshot({
       client,
       sizes: sizesOf(50 * MIB, 80 * MIB),
       dir: folder.dir,
-      onProgress: () => undefined,
+      policy,
       signal: new AbortController().signal,
     });
     await expect(saving).rejects.toMatchObject({ code: 'SOURCE_SPACE' });
-    expect(wasCancelled()).toBe(true);
+    expect(calls).toEqual([{ isGzip: false, isCancelled: true }]);
+  });
+
+  test('is requested again without gzip if the member refuses that', async () => {
+    using folder = new Folder();
+    const { client, calls } = memberWith([part('data', 0)], 'end', { refusesGzip: true });
+    const file = await saveSnapshot({
+      client,
+      sizes: sizesOf(MIB),
+      dir: folder.dir,
+      policy: { ...policy, compression: 'on' },
+      signal: new AbortController().signal,
+    });
+    expect(readFileSync(file, 'utf8')).toBe('data');
+    expect(calls.map(({ isGzip }) => isGzip)).toEqual([true, false]);
+  });
+
+  test("fails with the caller's error if it stalls and the caller cannot wait", async () => {
+    using folder = new Folder();
+    const { client, calls } = memberWith([part('data', 6)], 'silence');
+    const stall = { timeoutMs: 10, error: new SyncerError('FAILBACK_FAILED', 'stalled') };
+    const { signal } = new AbortController();
+    const options = { client, sizes: sizesOf(MIB), dir: folder.dir, policy, stall, signal };
+    await expect(saveSnapshot(options)).rejects.toBe(stall.error);
+    expect(calls).toHaveLength(1);
+    expect(readdirSync(folder.dir)).toEqual([]);
   });
 
   test('fails with the cause when the stream breaks or is stopped', async () => {
@@ -83,7 +126,7 @@ describe('a snapshot requested from the source', () => {
     const options = {
       sizes: sizesOf(MIB),
       dir: folder.dir,
-      onProgress: () => undefined,
+      policy,
       signal: stop.signal,
     };
     const { client } = memberWith([part('data', 6)], 'failure');

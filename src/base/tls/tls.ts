@@ -86,6 +86,11 @@ export class TlsSource {
     this.#onChange.push(handler);
   }
 
+  offChange(handler: () => void): void {
+    const at = this.#onChange.indexOf(handler);
+    if (at >= 0) this.#onChange.splice(at, 1);
+  }
+
   /** Reloads the files now if they have changed. */
   async refresh(): Promise<void> {
     try {

@@ -1,6 +1,15 @@
 import { APPLIES } from '../../base/model/configuration.ts';
 import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
-import { count, electionTimeout, endpoint, list, peerUrl, text, word } from '../values.ts';
+import {
+  count,
+  electionTimeout,
+  endpoint,
+  list,
+  peerUrl,
+  rateLimit,
+  text,
+  word,
+} from '../values.ts';
 
 /** Options for the cluster that is read, and for connecting to it. */
 export const SOURCE_OPTIONS = {
@@ -72,6 +81,22 @@ export const SOURCE_OPTIONS = {
     help: 'peer URLs of the source, in order of preference; each member is dialed at the first that reaches it, or else at the URLs that it advertises (default: discovered through --source-endpoints)',
     commands: [...COMMANDS_USING.learner, 'release'],
     appliesTo: APPLIES.learner,
+  },
+  compression: {
+    schema: word('auto', 'on', 'off'),
+    default: 'auto',
+    placeholder: '<mode>',
+    help: 'ask etcd for snapshots, key pages and watches in gzip, which costs it CPU: auto (where measurements show that the link is the limit and the data shrinks), on or off',
+    commands: COMMANDS_USING.writing,
+    appliesTo: APPLIES.etcdSource,
+  },
+  snapshotRateLimit: {
+    schema: rateLimit,
+    default: '0',
+    placeholder: '<size>',
+    help: 'bytes per second on the wire for all snapshots that are received or sent, such as 2MB; log entries, key pages and the snapshot that cancels watches in a failover are not limited; 0 = no limit',
+    commands: COMMANDS_USING.replication,
+    appliesTo: APPLIES.etcdSource,
   },
   referenceMember: {
     schema: endpoint.optional(),

@@ -4,6 +4,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { clusterIdOf, clusterMismatch, notEtcd } from './cluster-identity.ts';
+import type { ResponseCompression } from './compression.ts';
 import { EndpointPaths } from './endpoint-paths.ts';
 import { Endpoints, MAX_RECEIVE_BYTES, urlOf } from './endpoints.ts';
 import {
@@ -15,7 +16,7 @@ import {
   sideCode,
 } from './grpc-errors.ts';
 import { Http2Calls } from './http2-calls.ts';
-import type { GrpcCall, GrpcListener } from './http2-connection.ts';
+import type { GrpcCall, GrpcListener, GrpcRequest } from './http2-connection.ts';
 import { toId } from './int64.ts';
 import { asBuffer, PreopenedCalls, type UnaryCallback } from './preopened-calls.ts';
 import { isRead, type WriteGate } from './write-gate.ts';
@@ -53,6 +54,8 @@ export interface EtcdClientOptions {
    * than grpc-js. Meant for clients that only read: see the restrictions at `txn`.
    */
   readonly usesHttp2?: boolean;
+  /** With `usesHttp2`, decides whether ranges and watches are requested in gzip. */
+  readonly compression?: ResponseCompression | undefined;
   /** The source's cluster ID. A response from any other cluster fails with SOURCE_CLUSTER_MISMATCH. */
   readonly clusterId?: bigint | undefined;
   /**
@@ -83,7 +86,7 @@ export interface StreamListener {
  * written as DEST_*, and `sideCode` turns them into SOURCE_* for a client of the source.
  */
 export class EtcdConnection {
-  /** Set it to false to call a member that has no leader. Http2Calls and `txn` always require one. */
+  /** Set it to false to call a member that has no leader. `txn` always requires one. */
   requiresLeader = true;
   readonly #options: EtcdClientOptions;
   readonly #endpoints: Endpoints;
@@ -106,10 +109,10 @@ export class EtcdConnection {
     this.#paths = new EndpointPaths({
       endpoints: this.#endpoints,
       tls: options.tls,
-      headers: () => headersOf(this.#token ?? ''),
+      headers: () => headersOf(this.#token ?? '', true),
     });
     this.#http2 = new Http2Calls(options.tls);
-    options.tls?.onChange(() => this.#disconnect());
+    options.tls?.onChange(this.#disconnect);
   }
 
   get user(): string | undefined {
@@ -128,6 +131,10 @@ export class EtcdConnection {
 
   get endpoints(): readonly string[] {
     return this.#options.endpoints;
+  }
+
+  get compression(): ResponseCompression | undefined {
+    return this.#options.compression;
   }
 
   /** The endpoint in use. */
@@ -153,6 +160,7 @@ export class EtcdConnection {
     this.#isClosed = true;
     this.#paths.close();
     this.#disconnect();
+    this.#options.tls?.offChange(this.#disconnect);
     if (this.#options.sharesTls !== true) this.#options.tls?.close();
   }
 
@@ -237,10 +245,10 @@ export class EtcdConnection {
   /** Opens a stream through Http2Calls. A message from another cluster never reaches the listener. */
   protected async openStream(
     method: string,
-    maxBytes: number,
+    responses: Pick<GrpcRequest, 'maxBytes' | 'isGzip' | 'meter'>,
     listener: StreamListener,
   ): Promise<GrpcCall> {
-    const headers = headersOf(await this.#currentToken());
+    const headers = headersOf(await this.#currentToken(), this.requiresLeader);
     // A stream has no deadline, so only the check matters.
     this.#deadlineOrThrow(method);
     const { endpoint } = this;
@@ -259,7 +267,11 @@ export class EtcdConnection {
         listener.onEnd(refusal ?? failure ?? undefined);
       },
     };
-    const call = this.#http2.open(endpoint, { path: pathOf(method), headers, maxBytes }, checked);
+    const call = this.#http2.open(
+      endpoint,
+      { path: pathOf(method), headers, ...responses },
+      checked,
+    );
     return call;
   }
 
@@ -269,13 +281,21 @@ export class EtcdConnection {
    * @param maxBytes size limit for a potentially large response. Such calls always go through
    *   Http2Calls
    */
-  protected call<T>(
+  protected async call<T>(
     method: string,
     request: Uint8Array,
     decoder: Decoder<T>,
     maxBytes?: number,
   ): Promise<T> {
-    return this.#withToken(token => this.#callOnce(method, request, decoder, token, maxBytes));
+    const send = (token: string): Promise<T> =>
+      this.#callOnce(method, request, decoder, token, maxBytes);
+    const { compression } = this.#options;
+    try {
+      return await this.#withToken(send);
+    } catch (error) {
+      if (method !== RANGE || compression?.handleRefusal(error) !== true) throw error;
+      return await this.#withToken(send);
+    }
   }
 
   /**
@@ -331,7 +351,9 @@ export class EtcdConnection {
           timeoutMs,
           isRead: isRead(method),
         };
-        const request = { path, headers: headersOf(token), message, ...limits };
+        const meter = method === RANGE ? this.#options.compression : undefined;
+        const headers = headersOf(token, this.requiresLeader);
+        const request = { path, headers, message, ...limits, meter, isGzip: meter?.isOn === true };
         this.#http2.send(endpoint, request, callback);
         return;
       }
@@ -475,16 +497,16 @@ export class EtcdConnection {
     if (wasCurrent) this.#paths.failedOver();
   }
 
-  #disconnect(): void {
+  readonly #disconnect = (): void => {
     this.#txns.drop();
     this.#http2.close();
     this.#endpoints.disconnect();
-  }
+  };
 }
 
 /** With `hasleader` a member that lost its leader refuses at once, and ends its streams (v3rpc interceptor). */
-function headersOf(token: string): Readonly<Record<string, string>> {
-  return token === '' ? { hasleader: 'true' } : { hasleader: 'true', token };
+function headersOf(token: string, requiresLeader: boolean): Readonly<Record<string, string>> {
+  return { ...(requiresLeader && { hasleader: 'true' }), ...(token !== '' && { token }) };
 }
 
 function metadataOf(token: string, requiresLeader = true): Metadata {

@@ -1,4 +1,4 @@
-import { type ClientDuplexStream, type ClientReadableStream, status } from '@grpc/grpc-js';
+import { type ClientDuplexStream, status } from '@grpc/grpc-js';
 import { SyncerError } from '../../base/errors/errors.ts';
 import {
   type ByteString,
@@ -14,7 +14,6 @@ import { MAX_RECEIVE_BYTES } from './endpoints.ts';
 import { isEtcdError } from './grpc-errors.ts';
 import type { GrpcCall } from './http2-connection.ts';
 import { toBigInt, toId, toLong, toNumber } from './int64.ts';
-import { asBuffer } from './preopened-calls.ts';
 
 /*
  * The v3 client, used for both the source and the destination. See connection.ts for how calls
@@ -22,6 +21,8 @@ import { asBuffer } from './preopened-calls.ts';
  * responsible for retries.
  */
 
+/** etcd sends 32 KiB at a time. */
+const MAX_SNAPSHOT_MESSAGE_BYTES = 4 * 1024 * 1024;
 const AS_BYTES: Decoder<Uint8Array> = { decode: bytes => bytes };
 
 /** A generated request type with some of its 64-bit fields replaced: the client converts them to Long. */
@@ -45,9 +46,12 @@ export interface GrantedLease {
   readonly error: string;
 }
 
+type StreamControl = Pick<GrpcCall, 'pause' | 'resume' | 'cancel' | 'receivedBytes'>;
+
 /** A stream with a single watch. */
-export interface WatchStream
-  extends Pick<GrpcCall, 'pause' | 'resume' | 'cancel' | 'receivedBytes'> {
+export interface WatchStream extends StreamControl {
+  /** Fixed when the stream is opened. */
+  readonly isGzip?: boolean;
   requestProgress(): void;
 }
 
@@ -77,6 +81,16 @@ export class EtcdClient extends EtcdConnection {
   get bulk(): EtcdClient {
     this.#bulk ??= new EtcdClient(this.optionsWith({ usesHttp2: true }));
     return this.#bulk;
+  }
+
+  /**
+   * Returns a client of the current endpoint whose calls and streams share one new connection, and
+   * so reach the same member even behind a load balancer. Close it before this client.
+   */
+  onNewConnection(): EtcdClient {
+    const client = new EtcdClient(this.optionsWith({ usesHttp2: true, compression: undefined }));
+    client.requiresLeader = this.requiresLeader;
+    return client;
   }
 
   override close(): void {
@@ -186,7 +200,9 @@ export class EtcdClient extends EtcdConnection {
     maxBytes: number,
     listener: StreamListener,
   ): Promise<WatchStream> {
-    const call = await this.openStream('Watch/Watch', maxBytes, listener);
+    const { compression: meter } = this;
+    const responses = { maxBytes, meter, isGzip: meter?.isOn === true };
+    const call = await this.openStream('Watch/Watch', responses, listener);
     call.write(encode(pb.WatchRequest, createWatch(range)));
     return Object.assign(call, {
       requestProgress: () => call.write(encode(pb.WatchRequest, { progress_request: {} })),
@@ -233,16 +249,12 @@ export class EtcdClient extends EtcdConnection {
     return this.call('Maintenance/Status', new Uint8Array(0), pb.StatusResponse);
   }
 
-  /** Streams a member's database as SnapshotResponse messages. The caller handles errors, and cancels the stream. */
-  async snapshot(): Promise<ClientReadableStream<Buffer>> {
-    const { client, metadata } = await this.forStream();
-    return client.makeServerStreamRequest(
-      '/etcdserverpb.Maintenance/Snapshot',
-      asBuffer,
-      (bytes: Buffer) => bytes,
-      EMPTY_BYTES,
-      metadata,
-    );
+  /** Streams a member's database as undecoded SnapshotResponse messages. */
+  async snapshot(isGzip: boolean, listener: StreamListener): Promise<StreamControl> {
+    const responses = { maxBytes: MAX_SNAPSHOT_MESSAGE_BYTES, isGzip };
+    const call = await this.openStream('Maintenance/Snapshot', responses, listener);
+    call.send(EMPTY_BYTES);
+    return call;
   }
 
   /** Returns the names of a user's roles, or undefined if the user does not exist. */

@@ -58,7 +58,7 @@ export class Http2Calls {
     let pooled = this.#forUnary(endpoint);
     const { timeoutMs, isRead } = request;
     let response: Buffer | undefined;
-    const call = new GrpcCall(pooled.connection.request(request), request.maxBytes, {
+    const call = new GrpcCall(pooled.connection.request(request), request, {
       onMessage: message => {
         response = message;
       },
@@ -97,7 +97,7 @@ export class Http2Calls {
    */
   open(endpoint: string, request: GrpcRequest, listener: GrpcListener): GrpcCall {
     let pooled = this.#forStream(endpoint);
-    const call = new GrpcCall(pooled.connection.request(request), request.maxBytes, {
+    const call = new GrpcCall(pooled.connection.request(request), request, {
       onMessage: listener.onMessage,
       onRefused: () => {
         if (pooled.isAbandoned) return undefined;

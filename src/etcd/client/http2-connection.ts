@@ -4,6 +4,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { lookupRotated } from '../../base/net/lookup.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { checkServerIdentity } from '../../base/tls/tls-names.ts';
+import type { ResponseCompression } from './compression.ts';
 import { urlOf, WINDOW_BYTES } from './endpoints.ts';
 import { FrameReader, frame, MessageTooLarge } from './grpc-frames.ts';
 
@@ -19,6 +20,10 @@ export interface GrpcRequest {
   readonly headers: Readonly<Record<string, string>>;
   /** The largest response message that is accepted. */
   readonly maxBytes: number;
+  /** Asks for responses in gzip. The request's own messages are sent as they are. */
+  readonly isGzip?: boolean;
+  /** Measures the responses. */
+  readonly meter?: Pick<ResponseCompression, 'onChunk' | 'onMessage'> | undefined;
 }
 
 export interface GrpcListener {
@@ -84,6 +89,7 @@ export class Http2Connection {
       ':path': request.path,
       'content-type': 'application/grpc',
       te: 'trailers',
+      ...(request.isGzip === true && { 'grpc-encoding': 'gzip', 'grpc-accept-encoding': 'gzip' }),
       ...request.headers,
     });
     stream.on('data', () => {
@@ -110,6 +116,7 @@ export class GrpcCall {
   #stream: ClientHttp2Stream;
   readonly #listener: GrpcListener;
   readonly #frames: FrameReader;
+  readonly #meter: GrpcRequest['meter'];
   /** Node.js can emit the body's first chunks just before the `response` event. */
   readonly #earlyChunks: Buffer[] = [];
   /** The request messages so far, for as long as the call may have to be repeated. */
@@ -119,13 +126,18 @@ export class GrpcCall {
   #status: number | undefined;
   #message: string | undefined;
   #hasEnded = false;
+  /** True if the last chunk ended within a message, and the stream has not been paused since. */
+  #awaitsRest = false;
+  readonly isGzip: boolean;
   /** Response bytes so far, including those of an incomplete message. */
   receivedBytes = 0;
 
-  constructor(stream: ClientHttp2Stream, maxBytes: number, listener: GrpcListener) {
+  constructor(stream: ClientHttp2Stream, request: GrpcRequest, listener: GrpcListener) {
     this.#stream = stream;
     this.#listener = listener;
-    this.#frames = new FrameReader(maxBytes);
+    this.isGzip = request.isGzip === true;
+    this.#meter = request.meter;
+    this.#frames = new FrameReader(request.maxBytes, this.isGzip);
     this.#listenTo(stream);
   }
 
@@ -167,6 +179,7 @@ export class GrpcCall {
   }
 
   pause(): void {
+    this.#awaitsRest = false;
     this.#stream.pause();
   }
 
@@ -192,14 +205,21 @@ export class GrpcCall {
     // The body of a load balancer's error page is not gRPC.
     if (this.#hasEnded || this.#httpStatus !== 200) return;
     this.receivedBytes += chunk.length;
+    this.#meter?.onChunk(this.isGzip, chunk.length, this.#awaitsRest);
     try {
-      this.#frames.push(chunk, this.#listener.onMessage);
+      this.#frames.push(chunk, this.#deliver);
+      this.#awaitsRest = this.#frames.isPartial && !this.#stream.isPaused();
     } catch (error) {
       const isTooLarge = error instanceof MessageTooLarge;
       const code = isTooLarge ? grpcStatus.RESOURCE_EXHAUSTED : grpcStatus.INTERNAL;
       this.cancel(code, errorText(error));
     }
   }
+
+  readonly #deliver = (message: Buffer): void => {
+    this.#meter?.onMessage(this.isGzip, message);
+    this.#listener.onMessage(message);
+  };
 
   #repeatIfRefused(): boolean {
     const messages = this.#repeatable;

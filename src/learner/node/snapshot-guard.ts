@@ -22,6 +22,8 @@ const READ_INDEX_TIMEOUT_MS = 10_000;
 /** Error codes for valid snapshots that are refused to protect the source. */
 const PROTECTIVE_CODES: ReadonlySet<ErrorCode> = new Set(['SOURCE_SPACE', 'SNAPSHOT_ROUNDS']);
 
+export type GuardedTransfer = Omit<SnapshotTransfer, 'observe' | 'dismiss'>;
+
 interface SnapshotGuardOptions {
   readonly sizes: Pick<DatabaseSizes, 'read'>;
   readonly members: () => readonly Member[];
@@ -62,7 +64,7 @@ export class SnapshotGuard {
   }
 
   /** Monitors a transfer that a member has just started. Resolves when it ends. */
-  async watch(transfer: SnapshotTransfer): Promise<void> {
+  async watch(transfer: GuardedTransfer): Promise<void> {
     const startMs = performance.now();
     if (this.#caughtUpSinceSnapshot(startMs)) this.#rounds = 0;
     const remainingMs =
@@ -94,7 +96,7 @@ export class SnapshotGuard {
     return sinceMs !== undefined && nowMs - sinceMs > this.#lastSnapshotMs;
   }
 
-  async #watchQuota(transfer: SnapshotTransfer): Promise<void> {
+  async #watchQuota(transfer: GuardedTransfer): Promise<void> {
     const { committed } = this.#options;
     const first = committed();
     let samples: TransferSample[] = [];

@@ -1,9 +1,12 @@
-import { rm, stat } from 'node:fs/promises';
+import { open, rm, stat } from 'node:fs/promises';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { diskSpaceShortage } from '../../base/util/files.ts';
-import type { Message } from '../../etcd/wire/types.ts';
+import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
+import { type Message, MessageType, type SnapshotMetadata } from '../../etcd/wire/types.ts';
+import type { Learner } from '../../raft/learner.ts';
 import { exportSnapshot } from '../../storage/snapshot/export.ts';
 import { checkPosition } from '../../storage/snapshot/load-state.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
@@ -17,6 +20,7 @@ const READ_INDEX_TIMEOUT_MS = 10_000;
 
 export interface SnapshotIntakeOptions {
   readonly pending: PendingSnapshots;
+  readonly learner: Pick<Learner, 'leader' | 'term'>;
   readonly node: RaftNode;
   readonly readIndex: ReadIndex;
   readonly signal: AbortSignal;
@@ -93,6 +97,33 @@ export class SnapshotIntake {
   }
 
   /**
+   * Accepts a snapshot from the client API as if the leader had sent it, and takes ownership of the
+   * file. Throws like `accept`, and if the file cannot stand in for the leader's offer.
+   *
+   * @param offer the leader's MsgSnap, or its first append
+   * @param members the source's members just before the download
+   */
+  async acceptDownload(file: string, offer: Message, members: readonly Member[]): Promise<void> {
+    const { learner, signal, onV2Keys } = this.#options;
+    try {
+      await using handle = await open(file, 'r+');
+      const minIndex = offer.snapshot?.index ?? offer.entries.length;
+      const [snapshot] = await Promise.all([describeFile(file, minIndex, members), handle.sync()]);
+      signal.throwIfAborted();
+      // Anyone may have posted the offer, so its sender and term are not used.
+      const { leader: from, term } = learner;
+      if (snapshot.term > term) throw new Error(`no leader of term ${snapshot.term} is known yet`);
+      await this.accept(
+        raftMessage({ type: MessageType.Snap, from, to: offer.to, term, snapshot }),
+        file,
+      );
+      if (offer.snapshot !== undefined && holdsV2Keys(offer.snapshot.data)) onV2Keys();
+    } finally {
+      await rm(file, { force: true });
+    }
+  }
+
+  /**
    * Requires disk space for the state that will be loaded from the file. It is built next to the
    * file, after the old log is already gone.
    */
@@ -127,6 +158,29 @@ export class SnapshotIntake {
         : `the snapshot is at entry ${index}, but the leader has only committed up to ${committed}`;
     throw new SyncerError('SNAPSHOT_FOREIGN', text);
   }
+}
+
+/** Builds the metadata that a leader would send with a downloaded file. */
+async function describeFile(
+  file: string,
+  minIndex: number,
+  members: readonly Member[],
+): Promise<SnapshotMetadata> {
+  // `accept` checks the hash.
+  await using snapshot = await SnapshotFile.open(file, 'known');
+  const { index, term, hasHash, membership } = snapshot.meta;
+  if (!hasHash || term === 0 || index < minIndex)
+    throw new Error(`the snapshot is incomplete, or older than entry ${minIndex}`);
+  // Before 3.6, etcd takes its members from the v2 store, and those in the database may be outdated.
+  const stored = membership.members;
+  const isStored = ({ id, isLearner }: Member): boolean => stored.get(id)?.isLearner === isLearner;
+  if (stored.size !== members.length || !members.every(isStored))
+    throw new Error("the snapshot does not list the source's current members");
+  const idsOf = (areLearners: boolean): bigint[] =>
+    members.filter(({ isLearner }) => isLearner === areLearners).map(({ id }) => id);
+  const joint = { votersOutgoing: [], learnersNext: [], autoLeave: false };
+  const confState = { voters: idsOf(false), learners: idsOf(true), ...joint };
+  return { index, term, confState, data: EMPTY_BYTES };
 }
 
 async function verifyFile(file: string, position: { index: number; term: number }) {

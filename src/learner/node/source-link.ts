@@ -7,6 +7,7 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
+import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { type Entry, MessageType } from '../../etcd/wire/types.ts';
 import { Learner } from '../../raft/learner.ts';
 import { etcdProbe } from '../../server/status/etcd-probes.ts';
@@ -21,6 +22,7 @@ import { waitForLearnerLoss } from '../membership/learner-loss.ts';
 import { findLearner, type LearnerMembership, peersOf } from '../membership/learner-member.ts';
 import type { SourceAccess } from '../membership/source-access.ts';
 import { inOrderOf } from '../membership/source-members.ts';
+import { GzipShortcut } from './gzip-shortcut.ts';
 import { hashPasswords } from './hash-passwords.ts';
 import { LearnerWatch } from './learner-watch.ts';
 import { askMember } from './member-answers.ts';
@@ -90,6 +92,7 @@ export class SourceLink {
   readonly node: RaftNode;
   readonly transport: Transport;
   readonly leaderCommit: PolledProgress;
+  readonly shortcut: GzipShortcut;
   /** undefined without --publish-name. */
   readonly publisher: Publisher | undefined;
   readonly #context: RunContext;
@@ -205,6 +208,7 @@ export class SourceLink {
     });
     this.#snapshotIntake = new SnapshotIntake({
       pending: storage.snapshots,
+      learner: this.learner,
       node: this.node,
       readIndex: this.#readIndex,
       signal,
@@ -230,6 +234,17 @@ export class SourceLink {
       signal,
       msSinceCaughtUp: () => this.leaderCommit.msSinceCaughtUp,
       report: error => errors.report(error),
+    });
+    this.shortcut = new GzipShortcut({
+      client: options.source.client,
+      sizes: options.source.sizes,
+      dir: storage.snapshots.dir,
+      policy: transferPolicyOf(context),
+      versions: () => this.versions,
+      node: this.node,
+      intake: this.#snapshotIntake,
+      waitForBacklog: () => this.#snapshotGuard.waitForBacklog(),
+      signal,
     });
     this.publisher = config.publishName ? this.#buildPublisher() : undefined;
   }
@@ -337,6 +352,7 @@ export class SourceLink {
     if (this.#membershipWatch.isPromoted)
       await this.leave(REMOVAL_MS, new AbortController().signal);
     await this.transport.stop();
+    await this.shortcut.idle();
     await this.#publishing;
     await this.#versions.idle();
     await this.#savingPeers;
@@ -454,7 +470,7 @@ export class SourceLink {
             this.#snapshotStall.markProgress();
             this.#options.onAppend?.(message.entries);
           }
-          this.node.receive(message);
+          if (!this.shortcut.holdsBack(message)) this.node.receive(message);
           this.#context.history?.noteContact(this.leaderCommit.msSinceCaughtUp);
         },
         onPartialAppend: () => {
@@ -472,7 +488,7 @@ export class SourceLink {
         },
         onSnapshotStarted: transfer => {
           this.#snapshotStall.markTransferStarted();
-          void this.#snapshotGuard.watch(transfer);
+          void this.#snapshotGuard.watch(this.shortcut.attach(transfer));
         },
         onSnapshotAccepted: () => this.#snapshotGuard.waitForBacklog(),
         onSnapshotRefused: (error, waitMs) => {

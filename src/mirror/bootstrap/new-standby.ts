@@ -11,6 +11,7 @@ import { loadLogin } from '../../config/load.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
+import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import {
   clusterIdOfSnapshot,
   stageSnapshot,
@@ -139,6 +140,7 @@ export class NewStandby {
         client,
         sizes,
         dir: snapshots.dir,
+        policy: transferPolicyOf(this.#options),
         onProgress: (bytes, total) => this.#progress.report(bytes, 0, total),
         signal: this.#abort.signal,
       });

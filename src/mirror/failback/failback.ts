@@ -7,6 +7,7 @@ import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
+import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { saveOldSource } from '../../old-source/save.ts';
@@ -113,6 +114,7 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
       config,
       from: { client: old.client, name: 'the old source', revision: old.revision },
       sizes,
+      policy: transferPolicyOf(forward),
       promoted: promoted.client,
       folder,
       commonRevision,

@@ -3,6 +3,7 @@ import type { HeldItem } from '../../base/model/auth.ts';
 import type { Applied } from '../../base/model/changes.ts';
 import type { Position, SourceEntry, SourceKind } from '../../base/model/position.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Progress } from '../../server/status/phase.ts';
 import type { SourceProgress, SourceStats } from '../../server/status/source-stats.ts';
 
 /* The interface through which mirror mode reads an open source. */
@@ -110,10 +111,12 @@ export interface SourceContact {
   readonly heartbeatMs?: number | undefined;
 }
 
-/** A full snapshot that is being received. Each source provides one of the two fields. */
+/** A full snapshot that is being received. Each source provides `progress` or `bytes`. */
 export interface IncomingSnapshot {
   readonly progress?: SnapshotReadProgress | undefined;
   readonly bytes?: number;
+  /** With `bytes`: the figures for the status. Unlike `progress`, it does not change the phase. */
+  readonly transfer?: Progress;
 }
 
 /** An open source. */

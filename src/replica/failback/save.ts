@@ -5,6 +5,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
+import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { saveOldSource } from '../../old-source/save.ts';
 import type { SavedData } from '../../server/status/switchover-status.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
@@ -42,6 +43,7 @@ export async function saveFencedSource(context: Context, options: SaveOptions): 
   const saved = await saveOldSource({
     ...options,
     from: { ...from, name: from.member.name },
+    policy: transferPolicyOf(context),
     promoted,
   });
   await saveV2Keys(join(folder, V2_KEYS_FILE), [...new Set([from.port, ...ports])], signal);

@@ -6,8 +6,11 @@ import type { Position } from '../../base/model/position.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
 import type { DatabaseSizes } from '../../download/database-sizes.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
+import type { TransferPolicy } from '../../download/transfer-policy.ts';
+import { TransferProgress } from '../../download/transfer-progress.ts';
 import { stageSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { Progress } from '../../server/status/phase.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
@@ -19,6 +22,7 @@ export interface SeederOptions {
   /** The snapshots on disk, whether sent by the source's leader or downloaded by `save`. */
   readonly snapshots: PendingSnapshots;
   readonly sender: SnapshotSender;
+  readonly policy: TransferPolicy;
   /** Reads the member list to store in a snapshot at this standby index. */
   readonly members: (index: number) => Promise<readonly Member[]>;
   /** Returns the standby's cluster version, as major.minor.0. */
@@ -34,6 +38,7 @@ export interface SeederOptions {
 export class Seeder {
   readonly #options: SeederOptions;
   #savedBytes = 0;
+  #download: TransferProgress | undefined;
 
   constructor(options: SeederOptions) {
     this.#options = options;
@@ -42,6 +47,11 @@ export class Seeder {
   /** Bytes received so far by the current or last `save`. */
   get savedBytes(): number {
     return this.#savedBytes;
+  }
+
+  /** undefined unless `save` is running. */
+  get progress(): Progress | undefined {
+    return this.#download?.current;
   }
 
   /** The source index of the newest snapshot on disk. */
@@ -69,18 +79,23 @@ export class Seeder {
    * Downloads a snapshot of the source. Throws SNAPSHOT_WRITE if there is not enough disk space.
    */
   async save(): Promise<void> {
-    const { client, sizes, snapshots, logger, signal } = this.#options;
+    const { client, sizes, snapshots, policy, logger, signal } = this.#options;
     const { dir } = snapshots;
     // Check for space first, to spare the source a useless transfer.
     await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
-    const onProgress = (bytes: number): void => {
+    const download = new TransferProgress();
+    const onProgress = (bytes: number, totalBytes: number): void => {
       this.#savedBytes = bytes;
+      download.report(bytes, totalBytes);
     };
-    const file = await saveSnapshot({ client, sizes, dir, onProgress, signal });
+    let file: string | undefined;
+    this.#download = download;
     try {
+      file = await saveSnapshot({ client, sizes, dir, policy, onProgress, signal });
       await stageSnapshot(snapshots, await verifySnapshotFile(file, logger));
     } finally {
-      await rm(file, { force: true });
+      this.#download = undefined;
+      if (file !== undefined) await rm(file, { force: true });
     }
   }
 

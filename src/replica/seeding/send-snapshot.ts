@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
+import type { RateLimiter } from '../../base/util/rate-limiter.ts';
 import { readDatabase, type WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { MessageType } from '../../etcd/wire/types.ts';
@@ -17,6 +18,7 @@ export interface SnapshotToSend {
   /** The v2 store, as JSON. */
   readonly store: string;
   readonly database: WrittenDatabase;
+  readonly limiter?: RateLimiter | undefined;
   /** Called with the number of database bytes sent so far. */
   readonly onProgress: (bytes: number) => void;
 }
@@ -32,7 +34,7 @@ export async function sendSnapshot(
   snapshot: SnapshotToSend,
   signal: AbortSignal,
 ): Promise<void> {
-  const { to, database, onProgress } = snapshot;
+  const { to, database, limiter, onProgress } = snapshot;
   const message = encodeSnapshotMessage(snapshot);
   const lengthPrefix = Buffer.alloc(8);
   lengthPrefix.writeUInt32BE(message.length, 4);
@@ -41,7 +43,8 @@ export async function sendSnapshot(
     yield lengthPrefix;
     yield message;
     let sent = 0;
-    for await (const chunk of readDatabase(database)) {
+    const chunks = readDatabase(database);
+    for await (const chunk of limiter?.throttle(chunks, signal) ?? chunks) {
       yield chunk;
       sent += chunk.length;
       onProgress(sent);

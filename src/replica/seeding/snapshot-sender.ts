@@ -1,7 +1,10 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
+import type { RateLimiter } from '../../base/util/rate-limiter.ts';
+import { TransferProgress } from '../../download/transfer-progress.ts';
 import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -21,6 +24,9 @@ export interface SnapshotSenderOptions {
   /** The member ID under which etcd-syncer leads the standby. */
   readonly from: bigint;
   readonly headers: () => Record<string, string>;
+  /** Shared by the transfers to all members. */
+  readonly limiter?: RateLimiter | undefined;
+  readonly logger?: Logger;
   readonly signal: AbortSignal;
 }
 
@@ -82,18 +88,20 @@ export class SnapshotSender {
   }
 
   async #transfer(written: Written, to: Member, term: number): Promise<void> {
-    const { http, from, headers, signal } = this.#options;
+    const { http, from, headers, limiter, logger, signal } = this.#options;
     const { members, position, clusterVersion, removed } = written.identity;
     const database = await written.database;
     const { bytes } = database;
     const store = encodeV2Store(members, clusterVersion, removed);
-    const startedMs = performance.now();
+    const what = `sending a snapshot to standby member ${to.id.toString(16)}`;
+    const progress = new TransferProgress(logger && { logger, what });
     const onProgress = (sentBytes: number): void => {
-      const seconds = (performance.now() - startedMs) / 1_000;
+      progress.report(sentBytes, bytes);
+      const { seconds } = progress.current;
       const secondsLeft = Math.ceil((seconds * (bytes - sentBytes)) / sentBytes);
       this.#transfers.set(to.id, { sentBytes, totalBytes: bytes, secondsLeft });
     };
-    const message = { to, from, term, position, members, store, database, onProgress };
+    const message = { to, from, term, position, members, store, database, limiter, onProgress };
     await sendSnapshot(http, headers(), message, signal);
   }
 

@@ -6,6 +6,7 @@ import type { Position } from '../../base/model/position.ts';
 import { requireFreeSpace, syncDirectory } from '../../base/util/files.ts';
 import type { Context } from '../../config/context.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
+import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { isOwnLearner } from '../cluster/standby-cluster.ts';
@@ -146,19 +147,11 @@ export class WatchReset {
     await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
     // The member receives no writes during the download, so there is no need to monitor its quota.
     const sizes = { read: async () => [] };
-    const stalled = new AbortController();
-    const reason = new SyncerError(
-      'STANDBY_UNREACHABLE',
-      `${client.endpoint} stopped sending its snapshot`,
-    );
-    const timer = setTimeout(() => stalled.abort(reason), STALLED_MS);
-    const saved = await saveSnapshot({
-      client,
-      sizes,
-      dir,
-      onProgress: () => timer.refresh(),
-      signal: AbortSignal.any([signal, stalled.signal]),
-    }).finally(() => clearTimeout(timer));
+    const text = `${client.endpoint} stopped sending its snapshot`;
+    const stall = { timeoutMs: STALLED_MS, error: new SyncerError('STANDBY_UNREACHABLE', text) };
+    // Clients are waiting for the promotion, so the rate limit does not apply.
+    const policy = { ...transferPolicyOf(this.#context), limiter: undefined };
+    const saved = await saveSnapshot({ client, sizes, dir, policy, stall, signal });
     try {
       await using snapshot = await SnapshotFile.open(saved);
       const { hasHash, index: applied } = snapshot.meta;

@@ -2,6 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { SourceLink } from '../../learner/node/source-link.ts';
 import type { Traffic } from '../../server/status/history.ts';
+import type { Progress } from '../../server/status/phase.ts';
 import type { Stall, StallSample } from '../../server/status/stall.ts';
 import { StallMonitor } from '../../server/status/stall-monitor.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
@@ -105,6 +106,11 @@ export class ReplicaMonitor {
     this.#droppedMs = nowMs;
   }
 
+  /** Of the snapshot that is arriving from the source, if any. */
+  get download(): Progress | undefined {
+    return this.#parts.link.shortcut.progress ?? this.#parts.seeder.progress;
+  }
+
   #countConfirmed(): void {
     const { confirmed } = this.#parts.node.leader;
     if (confirmed > this.#confirmed) {
@@ -135,9 +141,12 @@ export class ReplicaMonitor {
    */
   #snapshotProgress(): StallSample['snapshot'] {
     const { link, node, seeder, sender } = this.#parts;
-    const { isReceivingSnapshot, snapshotBytes } = link.transport;
-    if (isReceivingSnapshot) return { step: 'receiving', done: snapshotBytes };
-    if (node.leader.confirmed > 0 || this.isBlocked) return undefined;
+    const incoming = link.shortcut.progress;
+    if (incoming !== undefined) return { step: 'receiving', done: incoming.done };
+    if (node.leader.confirmed > 0 || this.isBlocked) {
+      // The leader's snapshot is being verified, or the entries after it are arriving.
+      return link.transport.isReceivingSnapshot ? { step: 'verifying', done: 0 } : undefined;
+    }
     const receivers = node.leader.members.map(({ id }) => id).filter(id => sender.transferTo(id));
     const done = receivers.reduce((sum, id) => sum + (sender.transferTo(id)?.sentBytes ?? 0), 0);
     if (done > 0) return { step: `sending to ${receivers.join()}`, done };

@@ -1,4 +1,5 @@
 import type { RunContext } from '../../config/context.ts';
+import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { type PeerHttp, peerHeaders } from '../../transport/peer-http.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
@@ -6,7 +7,7 @@ import { Seeder, type SeederOptions } from '../seeding/seeder.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
 import { WatchReset } from '../seeding/watch-reset.ts';
 
-interface SeedingOptions extends Omit<SeederOptions, 'sender' | 'logger'> {
+interface SeedingOptions extends Omit<SeederOptions, 'sender' | 'policy' | 'logger'> {
   readonly cluster: StandbyCluster;
   /** The client for the standby's peer ports. */
   readonly http: PeerHttp;
@@ -28,10 +29,12 @@ export function createSeedingParts(context: RunContext, options: SeedingOptions)
   const [{ id, peerUrls }] = cluster.virtual;
   const identity = { clusterId: cluster.clusterId, memberId: id, peerUrls };
   const headers = (): Record<string, string> => peerHeaders(identity, serverVersion() ?? '3.5.0');
-  const sending = { dir, http, from: id, headers, signal };
-  const sender = new SnapshotSender(sending, 'for-standby');
+  const { logger } = context;
+  const policy = transferPolicyOf(context);
+  const sending = { dir, http, from: id, headers, logger, signal };
+  const sender = new SnapshotSender({ ...sending, limiter: policy.limiter }, 'for-standby');
   return {
-    seeder: new Seeder({ ...options, sender, logger: context.logger }),
+    seeder: new Seeder({ ...options, sender, policy, logger }),
     sender,
     watchReset: new WatchReset(context, {
       clientPorts,

@@ -18,7 +18,7 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
   const { confirmed } = leader;
   const { count, at } = session.hashes.successes;
   const directWrite = session.directWrites.last;
-  const { stall } = monitor;
+  const { stall, download } = monitor;
   const level = session.leveler.figures;
   const { revision = 0, sourceRevision = 0, leases } = readiness.figures;
   const isReplicating =
@@ -27,6 +27,7 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
   return {
     phase: isReplicating ? 'replicating' : 'catching-up',
     ...(stall && { phase: 'stalled', stall }),
+    ...(download && { bootstrap: download }),
     source: learnerStats(link, session.learner).status,
     positions: {
       ...EMPTY_STATUS.positions,

@@ -5,6 +5,7 @@ import { syncDirectory } from '../../base/util/files.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import type { Context } from '../../config/context.ts';
+import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { downloadSnapshot } from '../../old-source/save.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -195,7 +196,8 @@ export class Adoption implements Steps {
 
   async #download(from: Parameters<SaveData>[0], signal: AbortSignal): Promise<SnapshotFile> {
     const named = { ...from, name: from.member.name };
-    const snapshot = await downloadSnapshot({ from: named, folder: this.#folder, signal });
+    const policy = transferPolicyOf(this.#context);
+    const snapshot = await downloadSnapshot({ from: named, policy, folder: this.#folder, signal });
     this.#record = { ...this.#record, revision: snapshot.meta.revision };
     return snapshot;
   }

@@ -27,7 +27,7 @@ function exportStatus(metrics: Metrics, current: Status): void {
   for (const phase of PHASES)
     metrics.set('etcd_syncer_phase', current.phase === phase ? 1 : 0, { phase });
   exportFigures(metrics, current);
-  for (const step of ['reading', 'loading', 'comparing']) {
+  for (const step of ['saving', 'reading', 'loading', 'comparing']) {
     const progress = current.bootstrap?.step === step ? current.bootstrap : undefined;
     metrics.set('etcd_syncer_bootstrap_done', progress?.done ?? 0, { step });
     for (const name of ['etcd_syncer_bootstrap_expected', 'etcd_syncer_bootstrap_total'] as const)

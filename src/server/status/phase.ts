@@ -1,3 +1,5 @@
+import { formatBytes, formatSeconds } from '../../base/util/units.ts';
+
 /**
  * The phases of the process, as reported in /status and the metrics. `standby` means a passive
  * instance under --ha, and `seating` means connecting to the source.
@@ -46,12 +48,25 @@ export interface Progress {
 }
 
 /** Formats progress as "comparing 120000 of 1000000, 12.0 %, 24000/s, 37 s left, 300 writes". */
-export function describeProgress({ step, done, total, writes, seconds }: Progress): string {
+export function describeProgress(progress: Progress): string {
+  const { step, done, total, writes, seconds } = progress;
+  if (step === 'saving') return `saving ${describeBytes(progress)}`;
   const rate = seconds > 0 ? done / seconds : 0;
   const parts = [total > 0 ? `${step} ${done} of ${total}` : `${step} ${done}`];
   if (total > 0) parts.push(`${((100 * done) / total).toFixed(1)} %`);
   if (rate > 0) parts.push(`${Math.round(rate)}/s`);
   if (rate > 0 && total > done) parts.push(`${Math.ceil((total - done) / rate)} s left`);
   if (step === 'comparing' || writes > 0) parts.push(`${writes} writes`);
+  return parts.join(', ');
+}
+
+/** Formats the progress of a transfer as "12.0 MiB of 48.0 MiB (25 %), 2.0 MiB/s, 18.0 s left". */
+export function describeBytes({ done, total, seconds }: Progress): string {
+  const rate = seconds > 0 ? done / seconds : 0;
+  const share =
+    total > 0 ? ` of ${formatBytes(total)} (${Math.floor((100 * done) / total)} %)` : '';
+  const parts = [`${formatBytes(done)}${share}`];
+  if (rate > 0) parts.push(`${formatBytes(rate)}/s`);
+  if (rate > 0 && total > done) parts.push(`${formatSeconds((total - done) / rate)} left`);
   return parts.join(', ');
 }

@@ -12,6 +12,7 @@ import { hasOutcome } from './failback-text.ts';
 import { configurationIn, isConnected, isSilent } from './figures.ts';
 import type { TakeoverBlocker } from './ha-status.ts';
 import type { Phase } from './phase.ts';
+import { describeBytes } from './phase.ts';
 import {
   assessFailback,
   assessOldSource,
@@ -150,6 +151,8 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? findFault(status) : undefined;
   if (fault !== undefined)
     return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(lag))}.` };
+  if (phase === 'catching-up' && status.bootstrap !== undefined)
+    return { ...assessBootstrap(status.bootstrap), side: 'source' };
   if (phase === 'catching-up' && status.replica?.members.some(needsSnapshot)) {
     const sending = status.replica.members.find(({ snapshot }) => snapshot !== undefined);
     const detail = sending?.snapshot
@@ -421,6 +424,7 @@ function assessBootstrap(progress: Status['bootstrap']): Assessment {
   const assessment = { kind: 'snapshot', state: 'warning', text } as const;
   if (progress === undefined) return { ...assessment, detail: '' };
   const { step, done, total, writes } = progress;
+  if (step === 'saving') return { ...assessment, detail: `Received ${describeBytes(progress)}.` };
   const share =
     total > 0 ? ` of ${formatCount(total)} (${Math.floor((100 * done) / total)} %)` : '';
   const counts = `${capitalize(step)} ${formatCount(done)}${share}`;

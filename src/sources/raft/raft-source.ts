@@ -145,6 +145,8 @@ export class RaftSource implements SourceStream {
   }
 
   get incomingSnapshot(): IncomingSnapshot | undefined {
+    const { progress: transfer } = this.#link.shortcut;
+    if (transfer !== undefined) return { bytes: transfer.done, transfer };
     const { isReceivingSnapshot, snapshotBytes } = this.#link.transport;
     return isReceivingSnapshot ? { bytes: snapshotBytes } : undefined;
   }

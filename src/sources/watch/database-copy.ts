@@ -2,6 +2,7 @@ import { open, rm } from 'node:fs/promises';
 import { errorText } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRange } from '../../base/model/ranges.ts';
+import { TransferProgress } from '../../download/transfer-progress.ts';
 import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
 import type { SnapshotReadProgress } from '../../mirror/source/stream.ts';
 import { BucketName } from '../../storage/snapshot/schema.ts';
@@ -38,9 +39,7 @@ export function isWholeKeyspace([range]: readonly KeyRange[]): boolean {
 export class DatabaseCopy {
   readonly #resources: WatchResources;
   readonly #access: SourceAccess;
-  readonly #startedMs = performance.now();
-  #receivedBytes = 0;
-  #totalBytes = 0;
+  readonly #progress = new TransferProgress();
 
   constructor(resources: WatchResources, access: SourceAccess) {
     this.#resources = resources;
@@ -49,14 +48,7 @@ export class DatabaseCopy {
 
   /** Bytes received so far, and the size of the database. */
   get progress(): SnapshotReadProgress {
-    const seconds = (performance.now() - this.#startedMs) / 1_000;
-    return {
-      step: 'saving',
-      index: 0,
-      done: this.#receivedBytes,
-      total: this.#totalBytes,
-      seconds,
-    };
+    return this.#progress.current;
   }
 
   /**
@@ -100,10 +92,7 @@ export class DatabaseCopy {
    *   an older database
    */
   async #download(minRevision: number, signal: AbortSignal): Promise<DownloadedDatabase> {
-    const onProgress = (bytes: number, totalBytes: number): void => {
-      this.#receivedBytes = bytes;
-      this.#totalBytes = totalBytes;
-    };
+    const onProgress = (bytes: number, total: number): void => this.#progress.report(bytes, total);
     const file = await this.#resources.saveDatabase({ onProgress, signal });
     try {
       await using handle = await open(file, 'r+');

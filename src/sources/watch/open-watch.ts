@@ -7,6 +7,7 @@ import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
+import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
@@ -64,7 +65,7 @@ export async function openWatch(
     const position = localStateIndex(local);
     const watchState = await WatchState.open({ dir, ranges, log, position });
     const sizes = await DatabaseSizes.open(context);
-    const save = { client, sizes, dir: local.snapshots.dir };
+    const save = { client, sizes, dir: local.snapshots.dir, policy: transferPolicyOf(context) };
     const resources: WatchResources = {
       context,
       local,

@@ -41,7 +41,8 @@ export interface WatchedRange {
 
 /** The options that the watches of all ranges share. */
 export interface RangeWatchOptions {
-  readonly client: Pick<EtcdClient, 'watchBytes' | 'dropToken'>;
+  readonly client: Pick<EtcdClient, 'watchBytes' | 'dropToken'> &
+    Partial<Pick<EtcdClient, 'compression'>>;
   /**
    * Checks that the source was not restored from a backup or replaced while disconnected. No
    * message of a new stream is used until it resolves.
@@ -61,8 +62,9 @@ class Attempt {
   stage: 'creating' | 'verifying' | 'open' | 'ended' = 'creating';
   stream: WatchStream | undefined;
   readonly buffered: Uint8Array[] = [];
-  readonly ended: Promise<Gap>;
-  #resolve: (gap: Gap) => void = () => undefined;
+  /** Resolves with undefined if the stream is to be replaced at once. */
+  readonly ended: Promise<Gap | undefined>;
+  #resolve: (gap: Gap | undefined) => void = () => undefined;
   #reject: (error: unknown) => void = () => undefined;
 
   constructor() {
@@ -71,7 +73,7 @@ class Attempt {
     });
   }
 
-  finish(gap: Gap): void {
+  finish(gap: Gap | undefined): void {
     this.stage = 'ended';
     this.#resolve(gap);
   }
@@ -146,8 +148,18 @@ export class RangeWatch {
     this.#attempt.stream?.cancel(grpcStatus.DEADLINE_EXCEEDED, reason.message);
   }
 
-  /** Follows one stream until it fails or reports a gap. */
   async #follow(): Promise<Gap> {
+    for (;;) {
+      const gap = await this.#followStream();
+      if (gap !== undefined) return gap;
+    }
+  }
+
+  /**
+   * Follows one stream until it fails or reports a gap. Returns undefined if compression has been
+   * switched on or off, which takes a new stream.
+   */
+  async #followStream(): Promise<Gap | undefined> {
     const { client, signal } = this.#options;
     const { range, reached } = this.#watched;
     const attempt = new Attempt();
@@ -162,6 +174,8 @@ export class RangeWatch {
       onMessage: bytes => this.#receive(attempt, bytes),
       onEnd: error => {
         if (isResponseTooLarge(error)) attempt.finish('too large');
+        else if (attempt.stream?.isGzip && client.compression?.handleRefusal(error))
+          attempt.finish(undefined);
         else attempt.fail(error ?? new SyncerError('SOURCE_UNREACHABLE', 'the watch ended'));
       },
     });
@@ -208,7 +222,11 @@ export class RangeWatch {
       // This header has the source's current revision, not the progress of the watch.
       onRevisions([], 0, header);
       this.#verify(attempt).catch((error: unknown) => attempt.fail(error));
-    } else onRevisions(parts, parts.length === 0 ? header.revision : 0, header);
+    } else {
+      onRevisions(parts, parts.length === 0 ? header.revision : 0, header);
+      const { compression } = this.#options.client;
+      if (compression && compression.isOn !== attempt.stream?.isGzip) attempt.finish(undefined);
+    }
   }
 
   async #verify(attempt: Attempt): Promise<void> {

@@ -14,7 +14,11 @@ async function receiveBodyFirst(body: Buffer, headers: object): Promise<string[]
     onMessage: (message: Buffer) => events.push(String(message)),
     onEnd: (error: Error | null) => events.push(error?.message ?? 'OK'),
   };
-  new GrpcCall(stream as unknown as ClientHttp2Stream, 1_000, listener);
+  new GrpcCall(
+    stream as unknown as ClientHttp2Stream,
+    { path: '/', headers: {}, maxBytes: 1_000 },
+    listener,
+  );
   const closed = once(stream, 'close');
   stream.write(body);
   await setImmediate();

@@ -12,6 +12,7 @@ const EDGE: Readonly<Record<string, readonly string[]>> = {
   'fs.ts': ['node:fs', 'node:fs/promises'],
   'grpc.ts': ['@grpc/grpc-js'],
   'http.ts': ['node:http'],
+  'http2-calls.ts': ['etcd/client/http2-calls.ts'],
   'prefix-watch.ts': ['old-source/prefix-watch.ts'],
   'serial-queue.ts': ['base/util/serial-queue.ts'],
   'stream.ts': ['node:stream/promises'],

@@ -35,29 +35,11 @@ export class Client {
     { deadline }: { readonly deadline: number },
     callback: (error: Error | null, response?: Buffer) => void,
   ): void {
-    const call = this.#send(path, message, metadata);
+    const call = send(`http://${this.#target}${path}`, Object.fromEntries(metadata), message);
     call.setTimeout(Math.ceil(deadline - Date.now()), () =>
       call.destroy(new GrpcError(status.DEADLINE_EXCEEDED, 'Deadline exceeded')),
     );
     responseTo(call).then(response => callback(null, response), callback);
-  }
-
-  /** The stream has a single message. */
-  makeServerStreamRequest(
-    path: string,
-    _encode: unknown,
-    _decode: unknown,
-    message: Uint8Array,
-    metadata: Metadata,
-  ): AsyncIterable<Buffer> & { cancel(): void } {
-    const call = this.#send(path, message, metadata);
-    const response = responseTo(call);
-    return {
-      cancel: () => call.destroy(new GrpcError(status.CANCELLED, 'Cancelled on client')),
-      async *[Symbol.asyncIterator]() {
-        yield await response;
-      },
-    };
   }
 
   getChannel(): { getConnectivityState(): number } {
@@ -66,16 +48,19 @@ export class Client {
 
   /** As in grpc-js, calls in flight continue. */
   close(): void {}
-
-  #send(path: string, message: Uint8Array, metadata: Metadata): ClientRequest {
-    const headers = Object.fromEntries(metadata);
-    const call = request(`http://${this.#target}${path}`, { method: 'POST', headers });
-    call.end(message);
-    return call;
-  }
 }
 
-async function responseTo(call: ClientRequest): Promise<Buffer> {
+export function send(
+  url: string,
+  headers: Record<string, string>,
+  message: Uint8Array,
+): ClientRequest {
+  const call = request(url, { method: 'POST', headers });
+  call.end(message);
+  return call;
+}
+
+export async function responseTo(call: ClientRequest): Promise<Buffer> {
   const response = await new Promise<IncomingMessage>((resolve, reject) => {
     call.on('response', resolve).on('error', (error: Error) => {
       reject(error instanceof GrpcError ? error : new GrpcError(status.UNAVAILABLE, error.message));

@@ -1,0 +1,37 @@
+import { pause } from './pause.ts';
+
+/** Unused allowance is kept for this long, so that late timers do not lower the rate. */
+const BURST_MS = 100;
+
+/** Limits the combined rate of all transfers that share it. */
+export class RateLimiter {
+  readonly #bytesPerMs: number;
+  /** When the bytes taken so far will have been paid for, by performance.now(). */
+  #paidMs = Number.NEGATIVE_INFINITY;
+
+  constructor(bytesPerSecond: number) {
+    this.#bytesPerMs = bytesPerSecond / 1_000;
+  }
+
+  /** Counts bytes against the limit, and resolves once the next ones may follow. */
+  async take(bytes: number, signal: AbortSignal): Promise<void> {
+    const nowMs = performance.now();
+    this.#paidMs = Math.max(this.#paidMs, nowMs - BURST_MS) + bytes / this.#bytesPerMs;
+    if (this.#paidMs > nowMs) await pause(this.#paidMs - nowMs, signal);
+  }
+
+  /** Yields the same bytes at the limited rate, in pieces that are small enough to avoid bursts. */
+  async *throttle(
+    chunks: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): AsyncGenerator<Uint8Array> {
+    const pieceBytes = Math.ceil(this.#bytesPerMs * BURST_MS);
+    for await (const chunk of chunks) {
+      for (let at = 0; at < chunk.length; at += pieceBytes) {
+        const piece = chunk.subarray(at, at + pieceBytes);
+        await this.take(piece.length, signal);
+        yield piece;
+      }
+    }
+  }
+}

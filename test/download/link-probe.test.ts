@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import { LinkProbe } from '../../src/download/link-probe.ts';
+import { randomValue, registryValue } from '../kit/registry-values.ts';
+
+const CHUNK_BYTES = 32 * 1024;
+const json = registryValue(1, CHUNK_BYTES);
+
+function firstChoice(chunk: Uint8Array, megabitsPerSecond: number, totalBytes: number) {
+  const probe = new LinkProbe();
+  const waitedMs = (8 * chunk.length) / (1_000 * megabitsPerSecond);
+  for (;;) {
+    const choice = probe.add(chunk, waitedMs, totalBytes);
+    if (choice !== undefined) return choice;
+  }
+}
+
+test.for([
+  ['JSON on a slow link', json, 20, 100e6, 'gzip'],
+  ['JSON at 100 Mbit/s', json, 100, 100e6, 'gzip'],
+  ['JSON on a link that is faster than gzip', json, 1_000, 1e9, 'plain'],
+  ['data that does not shrink', randomValue(1, CHUNK_BYTES), 20, 100e6, 'plain'],
+  ['a transfer that is nearly over', json, 20, 3e6, 'plain'],
+] as const)('decides for %s', ([, chunk, rate, totalBytes, expected]) => {
+  expect(firstChoice(chunk, rate, totalBytes)).toBe(expected);
+});
