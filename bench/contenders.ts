@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type EtcdCluster, EtcdMember, onLoopback } from '../test/kit/cluster.ts';
+import { type EtcdCluster, EtcdMember, placeMember } from '../test/kit/cluster.ts';
 import type { FaultLink } from '../test/kit/fault-link.ts';
-import { freePort } from '../test/kit/ports.ts';
+import { advertisedUrls, LOOPBACK, type Machine } from '../test/kit/machine.ts';
 import { ReplicaPair } from '../test/kit/replica-pair.ts';
 import { Syncer } from '../test/kit/syncer.ts';
 import { LARGE_QUOTA, startDestination, through } from './clusters.ts';
@@ -42,23 +42,28 @@ export const MIRROR_MODE = { name: 'mirror mode', isSyncer: true, start: startMi
 export const SYNCER = { ...MIRROR_MODE, name: 'etcd-syncer' };
 export const WATCH_SOURCE = { ...SYNCER, start: startWatchSource };
 export const REPLICA_MODE = { name: 'replica mode', isSyncer: true, start: startReplicaMode };
-export const LEARNER = { name: 'native learner', isSyncer: false, start: startLearners };
+export const LEARNER: Contender = {
+  name: 'native learner',
+  isSyncer: false,
+  start: (_, source, proxies) => startLearners(source, [LOOPBACK], proxies),
+};
 /** As many learners as a standby has members. The source needs `learnerFlags`. */
 export const LEARNERS: Contender = {
   ...LEARNER,
-  start: (options, source, proxies) => startLearners(options, source, proxies, options.members),
+  start: ({ members }, source, proxies) =>
+    startLearners(source, Array(members).fill(LOOPBACK), proxies),
 };
 export const FOLLOWER = { name: 'native follower', isSyncer: false, start: startFollower };
 export const MAKE_MIRROR = { name: 'make-mirror', isSyncer: false, start: startMakeMirror };
 
 /** One variant for each contender, named `CONTENDER, GROUP`, and compared with the baseline's. */
-export function variantsOf(
+export function variantsOf<C extends Pick<Contender, 'name' | 'isSyncer'> = Contender>(
   group: string,
-  contenders: readonly Contender[],
-  baseline: Contender,
-  measure: (options: ScenarioOptions, contender: Contender) => Promise<Figures>,
+  contenders: readonly C[],
+  baseline: C,
+  measure: (options: ScenarioOptions, contender: C) => Promise<Figures>,
 ): Variant[] {
-  const nameOf = ({ name }: Contender): string => (group === '' ? name : `${name}, ${group}`);
+  const nameOf = ({ name }: C): string => (group === '' ? name : `${name}, ${group}`);
   return contenders.map(contender => ({
     name: nameOf(contender),
     isSyncer: contender.isSyncer,
@@ -175,27 +180,27 @@ export function learnerFlags(count: number): string[] {
   return count > 1 ? [`--max-learners=${count}`] : [];
 }
 
-/** Starts etcd members as learners of the source, all at once. A peer proxy serves only one. */
-async function startLearners(
-  _options: ScenarioOptions,
+/** Starts a learner of the source on each machine, all at once. A peer proxy serves only one. */
+export async function startLearners(
   source: EtcdCluster,
+  machines: readonly Machine[],
   proxies: Proxies = {},
-  count = 1,
 ): Promise<Replica> {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-bench-learner-'));
   const cluster = source.members.map(({ name, advertisedPeerUrl: url }) => `${name}=${url}`);
   const learners: EtcdMember[] = [];
-  for (let i = 0; i < count; i += 1) {
-    const [name, client, peer] = [`learner${i}`, await freePort(), await freePort()];
-    const advertised = through(proxies.peer, `http://127.0.0.1:${peer}`);
+  for (const [i, machine] of machines.entries()) {
+    const [name, placement] = [`learner${i}`, await placeMember(machine)];
+    const peerUrl = advertisedUrls(machine, 'http', placement.peer.own).join();
+    const advertised = through(proxies.peer, peerUrl);
     await addLearner(source, advertised);
     cluster.push(`${name}=${advertised}`);
     learners.push(
-      new EtcdMember(name, source.programs.etcd, dir, onLoopback(client, peer), [
+      new EtcdMember(name, source.programs.etcd, dir, placement, [
         `--initial-advertise-peer-urls=${advertised}`,
         '--initial-cluster-state=existing',
         LARGE_QUOTA,
-        ...learnerFlags(count),
+        ...learnerFlags(machines.length),
       ]),
     );
   }
@@ -223,7 +228,7 @@ async function startFollower(
   source: EtcdCluster,
   proxies?: Proxies,
 ): Promise<Replica> {
-  const learner = await startLearners(options, source, proxies);
+  const learner = await LEARNER.start(options, source, proxies);
   try {
     await untilReplicated(source, learner);
     const [id = ''] = await addedMemberIds(source);

@@ -13,6 +13,7 @@ import { catchUp } from './scenarios/catch-up.ts';
 import { clientLatency } from './scenarios/client-latency.ts';
 import { endurance } from './scenarios/endurance.ts';
 import { failover } from './scenarios/failover.ts';
+import { firstCopy } from './scenarios/first-copy.ts';
 import { growth } from './scenarios/growth.ts';
 import { history } from './scenarios/history.ts';
 import { kubernetes } from './scenarios/kubernetes.ts';
@@ -24,6 +25,7 @@ import { replicaSeeding } from './scenarios/replica-seeding.ts';
 import { slowLink } from './scenarios/slow-link.ts';
 import { sourceLoad } from './scenarios/source-load.ts';
 import { steady } from './scenarios/steady.ts';
+import { twoSites } from './scenarios/two-sites.ts';
 import { wan } from './scenarios/wan.ts';
 import { watch } from './scenarios/watch.ts';
 import { zookeeper } from './scenarios/zookeeper.ts';
@@ -40,6 +42,8 @@ const SCENARIOS: readonly Scenario[] = [
   clientLatency,
   replicaSeeding,
   failover,
+  twoSites,
+  firstCopy,
   lostSite,
   history,
   endurance,

@@ -3,7 +3,7 @@ import type { EtcdCluster } from '../test/kit/cluster.ts';
 import { type Contender, MAKE_MIRROR } from './contenders.ts';
 import { nowMs } from './measure.ts';
 import { benchKey, RawClient } from './raw-client.ts';
-import { meterOf } from './replica.ts';
+import { meterOf, type Replica } from './replica.ts';
 import type { Figures, ScenarioOptions } from './types.ts';
 import { until } from './until.ts';
 
@@ -22,6 +22,15 @@ export async function measureFirstCopy(
   keys: number,
 ): Promise<Figures> {
   await using replica = await contender.start(options, source);
+  return await timeFirstCopy(source, replica, keys);
+}
+
+/** Like `measureFirstCopy`, for a contender that has just been started. */
+export async function timeFirstCopy(
+  source: EtcdCluster,
+  replica: Replica,
+  keys: number,
+): Promise<Figures> {
   const meter = meterOf(source, replica);
   using copy = new RawClient(replica.readUrl);
   await until(() => copy.has(benchKey(keys - 1)), POLL_MS);

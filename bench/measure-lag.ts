@@ -1,16 +1,17 @@
+import type { EtcdCluster } from '../test/kit/cluster.ts';
 import { until as untilSoon } from '../test/kit/until.ts';
 import { lagsOf, pollRevision, watchValues } from './arrivals.ts';
 import { startSource } from './clusters.ts';
-import { type Contender, LEARNER, type Proxies } from './contenders.ts';
+import { type Contender, type Proxies } from './contenders.ts';
 import { percentiles, quantile } from './measure.ts';
 import { forEachNumber, RawClient } from './raw-client.ts';
-import { meterOf, untilReplicated } from './replica.ts';
+import { meterOf, type Replica, untilReplicated } from './replica.ts';
 import { runLoad, type SteadyLoad, workloadOf } from './steady-load.ts';
 import type { Figures, ScenarioOptions } from './types.ts';
 
 const SECONDS = 10;
 /** Unmeasured requests, so that the JIT has compiled the hot path. */
-const WARM_UP = 40_000;
+export const WARM_UP = 40_000;
 /** The warm-up for natively compiled programs. */
 const NATIVE_WARM_UP = 1_000;
 const WARM_UP_IN_FLIGHT = 4;
@@ -29,22 +30,39 @@ export async function measureLag(
   return (await recordLags(options, contender, { kind, rate, seconds }, proxies)).figures;
 }
 
-/** Also returns the lag of each write in milliseconds, in order. */
+interface Lags {
+  /** Of each write in milliseconds, in order. */
+  readonly lags: readonly number[];
+  readonly figures: Figures;
+}
+
+/** Also returns the lag of each write. */
 export async function recordLags(
   options: ScenarioOptions,
   contender: Contender,
   load: SteadyLoad,
   proxies?: Proxies,
-): Promise<{ readonly lags: readonly number[]; readonly figures: Figures }> {
-  const { workload, prefix } = workloadOf(load);
+): Promise<Lags> {
   await using source = await startSource(options);
   await using replica = await contender.start(options, source, proxies);
+  return await observeLags(options, source, replica, load);
+}
+
+/** Like `recordLags`, for a contender that is already running. */
+export async function observeLags(
+  options: ScenarioOptions,
+  source: EtcdCluster,
+  replica: Replica,
+  load: SteadyLoad,
+): Promise<Lags> {
+  const { workload, prefix } = workloadOf(load);
   await untilReplicated(source, replica);
   const { readUrl } = replica;
-  await using arrivals =
-    contender === LEARNER ? pollRevision(readUrl) : await watchValues(readUrl, prefix);
+  await using arrivals = replica.learners
+    ? pollRevision(readUrl)
+    : await watchValues(readUrl, prefix);
   using client = new RawClient(source);
-  const warmUp = Math.min(1, options.scale) * (contender.isSyncer ? WARM_UP : NATIVE_WARM_UP);
+  const warmUp = Math.min(1, options.scale) * (replica.syncer ? WARM_UP : NATIVE_WARM_UP);
   await forEachNumber(0, warmUp, WARM_UP_IN_FLIGHT, await workload(client));
   await untilReplicated(source, replica);
 

@@ -6,10 +6,10 @@ import {
   type Situation,
 } from '../../test/kit/sites/lost-site.ts';
 import { CONFIGURATIONS, type Configuration, SitePair } from '../../test/kit/sites/site-pair.ts';
-import { canCreateSites, SITES_REQUIREMENT } from '../../test/kit/sites/supported.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../../test/sources/zookeeper/kit/jars.ts';
 import { nowMs } from '../measure.ts';
 import { rounds, type Variant } from '../rounds.ts';
+import { hasSites } from '../site-contenders.ts';
 import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
 
@@ -24,10 +24,7 @@ export const lostSite: Scenario = {
 };
 
 async function run(options: ScenarioOptions): Promise<void> {
-  if (!canCreateSites()) {
-    options.progress(`not run: needs ${SITES_REQUIREMENT}`);
-    return;
-  }
+  if (!hasSites(options)) return;
   const noZooKeeper = whyNoZooKeeper(NEWEST_ZOOKEEPER);
   if (noZooKeeper !== undefined) options.progress(`zookeeper not run: ${noZooKeeper}`);
   const variants = CONFIGURATIONS.filter(each => each !== 'zookeeper' || !noZooKeeper).flatMap(
