@@ -117,7 +117,9 @@ function requireCertificate(
 function findVirtualMemberProblem(config: Config): string | undefined {
   const { ha, standbyPeers, standbyListenPeerUrls: listenUrls } = config;
   if (!ha) {
-    const hasMajority = listenUrls.length > standbyPeers.length;
+    // A longer list may name each member on two paths. The member list is checked at the start.
+    const mayHaveTwoSets = config.managesStandby && standbyPeers.length % 2 === 0;
+    const hasMajority = listenUrls.length > standbyPeers.length / (mayHaveTwoSets ? 2 : 1);
     if (hasMajority) return undefined;
     return config.managesStandby
       ? `--virtual-member-ports needs ${2 * standbyPeers.length + 2} ports for this standby`

@@ -50,6 +50,25 @@ export function swapVirtualUrls(urls: VirtualUrls): VirtualUrls {
   };
 }
 
+/**
+ * Returns a derived URL of a virtual member, followed by the same on each further path that the
+ * learner advertises. Any other URL is returned alone.
+ */
+export function onAllPaths(config: Config, url: string): string[] {
+  const [first = '', ...others] = advertiseUrls(config);
+  const derived = [...config.standbyAdvertisePeerUrls, ...config.switchoverAdvertisePeerUrls];
+  if (!(config.derivesVirtualUrls && derived.includes(url))) return [url];
+  const hostOf = (each: string): string => each.replace(PORT, '');
+  const alternatives = others
+    .filter(other => hostOf(other) !== hostOf(first))
+    .map(other => ({
+      host: hostOf(other),
+      port: portOf(url) + (config.virtualMemberPorts ? 0 : portOf(other) - portOf(first)),
+    }))
+    .filter(({ port }) => port > 0 && port < 65_536);
+  return [url, ...alternatives.map(({ host, port }) => `${host}${port}`)];
+}
+
 /** Unlike `URL.port`, this also works for ports 80 and 443. */
 export function portOf(peerUrl: string): number {
   return Number(PORT.exec(peerUrl));

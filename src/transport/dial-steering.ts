@@ -11,27 +11,27 @@ const REFUSE_MS = 1_000;
  * next dial at the same URL is refused. If the first URL does not work, the member comes round again.
  */
 export class DialSteering {
-  readonly #urls: readonly string[];
+  readonly #urls: () => readonly string[];
   readonly #damper = new ReturnDamper();
   #dialedUrl: string | undefined;
   /** Since when the member could have used the first URL, but has not. */
   #sinceMs: number | undefined;
   #refusesUntilMs = Number.NEGATIVE_INFINITY;
 
-  /** @param urls the URLs that this process advertises, best first */
-  constructor(urls: readonly string[]) {
+  /** @param urls returns the URLs that this process advertises, best first */
+  constructor(urls: () => readonly string[]) {
     this.#urls = urls;
   }
 
   /** The URL that the member dialed last, if that is not the first one. */
   get fallbackUrl(): string | undefined {
-    return this.#dialedUrl === this.#urls[0] ? undefined : this.#dialedUrl;
+    return this.#dialedUrl === this.#urls()[0] ? undefined : this.#dialedUrl;
   }
 
   /** Returns false if a request for a stream must be refused. */
   admits({ headers }: Pick<IncomingMessage, 'headers'>, nowMs: number): boolean {
     const host = `//${headers.host?.toLowerCase()}/`;
-    const url = this.#urls.find(each => `${each.toLowerCase()}/`.includes(host));
+    const url = this.#urls().find(each => `${each.toLowerCase()}/`.includes(host));
     if (url === this.fallbackUrl && nowMs < this.#refusesUntilMs) return false;
     if (this.fallbackUrl === undefined) this.#damper.left(nowMs);
     this.#dialedUrl = url;

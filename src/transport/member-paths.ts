@@ -44,6 +44,15 @@ export class MemberPaths {
     return await path.choosing;
   }
 
+  /** Returns the one of `members` that a configured URL reaches, if any. */
+  async memberAt<M extends PeerMember>(url: string, members: readonly M[]): Promise<M | undefined> {
+    const verified = members.map(async member => {
+      await this.#directory.verify(url, member, undefined);
+      return member;
+    });
+    return await Promise.any(verified).catch(() => undefined);
+  }
+
   /** Returns the member's best URL if `url` is a worse one. */
   preferredTo(member: PeerMember, url: string): string | undefined {
     return this.#betterThan(member, url).find(each => this.#directory.isKnownFor(member, each));

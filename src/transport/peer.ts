@@ -35,7 +35,7 @@ export class Peer {
   constructor(options: PeerOptions) {
     this.#options = options;
     this.member = options.member;
-    this.steering = new DialSteering(options.identity.peerUrls);
+    this.steering = new DialSteering(() => options.identity.peerUrls);
     this.#poster = new Poster(options);
     this.#readers = {
       msgapp: this.#createReader('msgapp'),

@@ -106,7 +106,28 @@ export async function discoverStandby(
   const [latest = view] = views
     .filter(({ members }) => hasSameMembers(members, view.members))
     .sort((a, b) => countMarks(b) - countMarks(a));
-  return classifyMembers(latest, peers, source, hasEndedReplication || view.clusterId === knownId);
+  const advertised = latest.members.some(isVirtual)
+    ? peers
+    : await asAdvertised(http, peers, latest);
+  return classifyMembers(
+    latest,
+    advertised,
+    source,
+    hasEndedReplication || view.clusterId === knownId,
+  );
+}
+
+/** Replaces each URL that no member advertises by those of the member that it reaches. */
+async function asAdvertised(
+  http: PeerHttp,
+  urls: readonly string[],
+  { members }: ClusterView,
+): Promise<string[]> {
+  const resolve = async (url: string): Promise<readonly string[]> =>
+    members.some(({ peerUrls }) => peerUrls.includes(url))
+      ? [url]
+      : ((await http.paths.memberAt(url, members))?.peerUrls ?? [url]);
+  return (await Promise.all(urls.map(resolve))).flat();
 }
 
 function countMarks({ members }: ClusterView): number {
@@ -290,8 +311,13 @@ export function isSameMembership(one: StandbyCluster, other: StandbyCluster): bo
 
 /** True if open connections can be kept: the leader is still listed, and no member has moved. */
 export function keepsConnections(current: StandbyCluster, next: StandbyCluster): boolean {
-  const hasMoved = ({ id, peerUrls }: Member): boolean =>
-    membersOf(next).some(each => each.id === id && each.peerUrls.join() !== peerUrls.join());
+  const hasMoved = (member: Member): boolean => {
+    const { peerUrls } = membersOf(next).find(({ id }) => id === member.id) ?? member;
+    // No connection depends on a further URL of a virtual member, since the real ones dial that.
+    return current.virtual.includes(member)
+      ? !member.peerUrls.every(url => peerUrls.includes(url))
+      : peerUrls.join() !== member.peerUrls.join();
+  };
   return (
     next.clusterId === current.clusterId &&
     next.virtual.some(({ id }) => id === current.virtual[0].id) &&

@@ -173,9 +173,9 @@ async function refuseIndependent({ config }: RunContext, http: PeerHttp): Promis
   if (memberId === undefined || clusterId === undefined) return;
   const findIndependent = async (url: string): Promise<Member | undefined> => {
     const { members } = await fetchStandbyMembers(http, url);
-    const own = ownMember(members, [url]);
-    const mayListVirtual =
-      members.length > config.standbyPeers.length && !members.every(hasPublished);
+    const advertised = config.standbyPeers.filter(each => ownMember(members, [each]));
+    const own = ownMember(members, [url]) ?? (await http.paths.memberAt(url, members));
+    const mayListVirtual = members.length > advertised.length && !members.every(hasPublished);
     if (own === undefined || mayListVirtual) return undefined;
     const query = { clusterId, memberId, laterMemberId: own.id };
     return (await knowsMember(http, url, query)) === false ? own : undefined;

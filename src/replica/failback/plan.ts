@@ -109,7 +109,7 @@ export async function planFailback(
   const sourcePorts = new PeerPorts(sourcePeers.http, recorded.source, logger);
   const leftovers = await findLeftovers(sourcePorts, source, interrupted?.source.virtual ?? []);
   const virtual = withLeftovers(
-    newVirtualMembers(instances, recorded.standby, source.real),
+    newVirtualMembers(config, instances, recorded.standby, source.real),
     leftovers,
   );
   const draft = {

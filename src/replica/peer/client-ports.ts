@@ -2,13 +2,15 @@ import type { IncomingMessage } from 'node:http';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { call, openStream } from '../../base/http/client.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { firstAnswering } from '../../base/net/paths.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
-import { fetchMembers } from '../../transport/discovery.ts';
+import { fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 
 export interface ClientPortsOptions {
@@ -69,25 +71,24 @@ export class ClientPorts implements Disposable {
   /** Returns a member's usable ports, or throws with the reason why it has none. */
   async findFor(member: Member): Promise<readonly [ClientPort, ...ClientPort[]]> {
     const { http, peerTls } = this.#options;
-    const { destEndpoints, sourceEndpoints } = this.#context.config;
+    const { destEndpoints, reversedEndpoints = [], sourceEndpoints } = this.#context.config;
     this.#clientTls ??= this.#openClientTls();
     const identities = [...(await this.#clientTls), peerTls];
     // A member publishes its client URLs only after it has joined, so they are not cached.
     const { members } = await fetchMembers(http, await http.urlOf(member));
     const advertised = members.find(({ id }) => id === member.id)?.clientUrls ?? [];
-    const configured = (this.#options.isSource ? sourceEndpoints : destEndpoints).map(urlOf);
+    const endpoints = this.#options.isSource
+      ? sourceEndpoints
+      : [...destEndpoints, ...reversedEndpoints];
     const reasons = new Set(advertised.length === 0 ? ['it has published no client URL'] : []);
-    for (const urls of [advertised, configured.filter(url => !advertised.includes(url))]) {
-      const probes = urls.flatMap(url =>
-        (isSecure(url) ? identities : [peerTls]).map(tls =>
-          this.#probe(member, url, tls).catch(
-            (error: unknown) => void reasons.add(errorText(error)),
-          ),
-        ),
+    const probeUrl = async (url: string): Promise<readonly ClientPort[]> => {
+      const probes = (isSecure(url) ? identities : [peerTls]).map(tls =>
+        this.#probe(member, url, tls).catch((error: unknown) => void reasons.add(errorText(error))),
       );
-      const [first, ...others] = (await Promise.all(probes)).filter(port => port !== undefined);
-      if (first !== undefined) return [first, ...others];
-    }
+      return (await Promise.all(probes)).filter(port => port !== undefined);
+    };
+    const [first, ...others] = await usablePorts(advertised, endpoints.map(urlOf), probeUrl);
+    if (first !== undefined) return [first, ...others];
     throw new SyncerError('STANDBY_UNREACHABLE', [...reasons].join('; '));
   }
 
@@ -136,6 +137,28 @@ export class ClientPorts implements Disposable {
     const login = isDowngrade ? anonymous : loadLogin(side, config, environment);
     return new EtcdClient({ endpoints: [url], tls, sharesTls: true, ...login });
   }
+}
+
+/**
+ * Returns the ports at the first URL that has any. A login may work at only one of the advertised
+ * URLs, so the others of those are included, unless they are slow: their path may have failed.
+ */
+async function usablePorts(
+  advertised: readonly string[],
+  configured: readonly string[],
+  probe: (url: string) => Promise<readonly ClientPort[]>,
+): Promise<readonly ClientPort[]> {
+  const probes = new Map(advertised.map(url => [url, probe(url)]));
+  const found = await firstAnswering([...new Set([...advertised, ...configured])], async url => {
+    probes.set(url, probes.get(url) ?? probe(url));
+    if ((await probes.get(url))?.length === 0) throw new Error(`${url} has no usable port`);
+  }).catch(() => undefined);
+  if (found === undefined) return [];
+  const deadline = AbortSignal.timeout(STRAGGLER_MS);
+  const results = (advertised.includes(found) ? advertised : [found]).map(url =>
+    orAborted(probes.get(url) ?? probe(url), deadline).catch(() => []),
+  );
+  return (await Promise.all(results)).flat();
 }
 
 function isSecure(url: string): boolean {

@@ -3,6 +3,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { encodeAppendFrame } from '../../etcd/wire/append-frame.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
+import { DialSteering } from '../../transport/dial-steering.ts';
 import { listsNoMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { ServedStream } from '../../transport/served-stream.ts';
@@ -29,10 +30,17 @@ const RESPONSES: ReadonlySet<number> = new Set([
   MessageType.VoteResp,
 ]);
 
+export interface LinkPath {
+  readonly url: string;
+  readonly preferredUrl: string | undefined;
+}
+
 export interface MemberLinkOptions {
   readonly member: PeerMember;
   /** The virtual member that acts as the leader. */
   readonly identity: TransportIdentity;
+  /** Returns its current URLs, best first. Defaults to those of `identity`. */
+  readonly ownUrls?: () => readonly string[];
   readonly http: PeerHttp;
   readonly version: () => string;
   readonly stats: TransportStats;
@@ -58,6 +66,7 @@ export interface MemberLinkOptions {
  * accepts a stream. Both sides post until it has installed one.
  */
 export class MemberLink {
+  readonly steering: DialSteering;
   readonly #options: MemberLinkOptions;
   readonly #poster: LeaderPoster;
   readonly #served: Partial<Record<StreamKind, ServedStream>> = {};
@@ -74,6 +83,7 @@ export class MemberLink {
 
   constructor(options: MemberLinkOptions) {
     this.#options = options;
+    this.steering = new DialSteering(options.ownUrls ?? (() => options.identity.peerUrls));
     this.#reader = this.#createReader();
     this.#poster = new LeaderPoster(options, () => {
       if (this.#isPosting) options.onConnected();
@@ -87,6 +97,12 @@ export class MemberLink {
   /** True if the streams in both directions are open. */
   get isEstablished(): boolean {
     return this.#isDialed && this.#reader.isOpen;
+  }
+
+  /** The URL of the open stream from the member, and the preferred one if that is another. */
+  get path(): LinkPath | undefined {
+    const { isOpen, url, preferredUrl } = this.#reader;
+    return isOpen ? { url, preferredUrl } : undefined;
   }
 
   get lastError(): string | undefined {
@@ -117,6 +133,12 @@ export class MemberLink {
     if (isPaused) return;
     this.#reader = this.#createReader();
     this.start();
+  }
+
+  /** Makes the member dial again, if it uses a fallback path without need. */
+  steer(): void {
+    const isFirstPathUp = this.isEstablished && this.#reader.preferredUrl === undefined;
+    if (this.steering.isDue(isFirstPathUp, performance.now())) this.#drop();
   }
 
   /** Call this when the member has posted a message to any virtual member of this process. */
@@ -230,7 +252,8 @@ export class MemberLink {
   /** A member without a leader campaigns about once per election timeout. */
   #onCampaign(): void {
     if (this.isConnected || performance.now() - this.#changedMs < STABLE_MS) return;
-    if (this.#hasPosted) {
+    // On a fallback path, the member may know no address that reaches this process.
+    if (this.#hasPosted || this.#reader.preferredUrl !== undefined) {
       this.#setPosting(true);
       return;
     }

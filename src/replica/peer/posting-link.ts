@@ -1,7 +1,7 @@
 import type { Message } from '../../etcd/wire/types.ts';
 import { StreamReader } from '../../transport/stream-reader.ts';
 import { LeaderPoster } from './leader-poster.ts';
-import type { MemberLinkOptions } from './member-link.ts';
+import type { LinkPath, MemberLinkOptions } from './member-link.ts';
 
 /**
  * Replaces `MemberLink` for a virtual member at whose address this process does not listen. It
@@ -39,6 +39,11 @@ export class PostingLink {
 
   get isEstablished(): boolean {
     return this.isConnected;
+  }
+
+  get path(): LinkPath | undefined {
+    const { isOpen, url, preferredUrl } = this.#reader;
+    return isOpen ? { url, preferredUrl } : undefined;
   }
 
   get lastError(): string | undefined {

@@ -60,6 +60,8 @@ export interface VirtualMemberRoutesOptions {
   readonly serveMember: (socket: Socket) => () => void;
   /** Called when a member posts a message. Returns a receiver, unless it is to be discarded. */
   readonly onPost?: (from: bigint) => ((message: Message) => void) | undefined;
+  /** False if the member should try the virtual member's next URL. */
+  readonly admitsStream?: (from: bigint, to: bigint, request: IncomingMessage) => boolean;
   readonly onStream: (from: bigint, to: bigint, kind: StreamKind, response: ServerResponse) => void;
 }
 
@@ -144,6 +146,8 @@ export class VirtualMemberRoutes {
     else if (target === undefined || !isVirtual(target))
       replyError(response, 412, 'to field mismatch');
     else if (running === undefined) replyError(response, 503, 'version is not known yet');
+    else if (this.#options.admitsStream?.(from, target, request) === false)
+      replyError(response, 503, 'use another peer URL');
     else {
       response.once('close', serveMember(request.socket));
       response.writeHead(200, {

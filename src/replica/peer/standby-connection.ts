@@ -29,6 +29,7 @@ export class StandbyConnection {
     const ownUrls = [...standbyAdvertiseUrls(config), ...switchoverAdvertiseUrls(config)];
     this.link = new StandbyLink({
       ...options,
+      preferredUrls: ownUrls,
       isOwn: member => !config.ha || isOwn(member, ownUrls),
       allowed: { commonNames: config.peerCertAllowedCn, hostnames: config.peerCertAllowedHostname },
       logger,

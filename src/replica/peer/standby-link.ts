@@ -4,7 +4,9 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import type { Message } from '../../etcd/wire/types.ts';
+import { inOrderOf } from '../../learner/membership/source-members.ts';
 import type { AllowedPeers } from '../../transport/allowed-peers.ts';
+import { STEERING_INTERVAL_MS } from '../../transport/dial-steering.ts';
 import { STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { ServedStream } from '../../transport/served-stream.ts';
@@ -45,6 +47,8 @@ export interface StandbyLinkOptions
    * former URL, and would keep the stream if it was accepted.
    */
   readonly isOwn: (member: Member) => boolean;
+  /** This instance's URLs for virtual members on the preferred path. */
+  readonly preferredUrls: readonly string[];
   /** True if the leading virtual member's address belongs to another instance. */
   readonly isLeaderElsewhere?: boolean;
   readonly http: PeerHttp;
@@ -67,6 +71,7 @@ export class StandbyLink {
   /** One stream from each member to each virtual member that does not lead. */
   readonly #idleStreams = new Set<ServedStream>();
   #redialTimer: NodeJS.Timeout | undefined;
+  #steeringTimer: NodeJS.Timeout | undefined;
   #cluster: StandbyCluster;
   #isDialed = false;
   #isStopped = false;
@@ -103,6 +108,11 @@ export class StandbyLink {
         link.posted();
         return link.readsPosts ? message => link.receivePost(message) : undefined;
       },
+      admitsStream: (from, to, request) => {
+        const link = this.links.get(from);
+        const isSteered = to === leader.id && link instanceof MemberLink;
+        return !isSteered || link.steering.admits(request, performance.now());
+      },
       onStream: (from, to, kind, response) => {
         this.#isDialed = true;
         // How entries are rewritten depends on the member's etcd version, which may have changed
@@ -130,6 +140,10 @@ export class StandbyLink {
 
   get links(): ReadonlyMap<bigint, MemberLink | PostingLink> {
     return this.#links;
+  }
+
+  get usesFallbackPath(): boolean {
+    return [...this.#links.values()].some(({ path }) => path?.preferredUrl !== undefined);
   }
 
   /**
@@ -167,6 +181,9 @@ export class StandbyLink {
     void this.versions.run();
     for (const link of this.links.values()) link.start();
     this.scheduleRedial();
+    this.#steeringTimer = setInterval(() => {
+      for (const link of this.links.values()) if (link instanceof MemberLink) link.steer();
+    }, STEERING_INTERVAL_MS).unref();
     this.#dialTimer = setTimeout(() => {
       if (!(this.#isDialed || this.#options.isLeaderElsewhere)) this.#options.events.onNotDialed();
     }, FIRST_DIAL_TIMEOUT_MS);
@@ -187,6 +204,7 @@ export class StandbyLink {
     this.#isStopped = true;
     clearTimeout(this.#dialTimer);
     clearTimeout(this.#redialTimer);
+    clearInterval(this.#steeringTimer);
     this.versions.stop();
     for (const link of this.links.values()) link.stop();
     await this.#server.close();
@@ -198,6 +216,7 @@ export class StandbyLink {
     return new (isLeaderElsewhere ? PostingLink : MemberLink)({
       member,
       identity: { clusterId: cluster.clusterId, memberId, peerUrls },
+      ownUrls: () => inOrderOf(this.#options.preferredUrls, this.#cluster.virtual[0].peerUrls),
       http,
       version: () => this.versions.serverVersion ?? '3.5.0',
       stats: this.stats,

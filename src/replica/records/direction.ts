@@ -25,7 +25,10 @@ import {
  * the configuration for the current direction, so that no other code has to know about switchovers.
  */
 
-type Addresses = Pick<Config, 'sourceEndpoints' | 'sourcePeers' | 'standbyPeers' | 'destEndpoints'>;
+type Addresses = Pick<
+  Config,
+  'sourceEndpoints' | 'sourcePeers' | 'standbyPeers' | 'destEndpoints' | 'reversedEndpoints'
+>;
 
 /** Returns the configuration for the direction that the data directory has stored. */
 export async function withStoredDirection(config: Config): Promise<Config> {
@@ -117,6 +120,7 @@ function addressesOf(
     sourcePeers: standbyPeers,
     standbyPeers: [...new Set([...oldSourcePeers, ...sourcePeers])],
     destEndpoints: [],
+    reversedEndpoints: configured.sourceEndpoints,
   };
 }
 

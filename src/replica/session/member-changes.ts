@@ -3,7 +3,8 @@ import type { Member } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { RunContext } from '../../config/context.ts';
-import { decodeConfChange, encodeAddition } from '../../etcd/wire/conf-change.ts';
+import { onAllPaths } from '../../config/virtual-urls.ts';
+import { decodeConfChange, encodeAddition, encodeUpdate } from '../../etcd/wire/conf-change.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { hasUrl, newMemberId, ownMember } from '../../learner/membership/source-members.ts';
@@ -87,6 +88,30 @@ export class MemberChanges {
     const listed = await members.forSnapshot();
     const unconfirmed = node.leader.changes.filter(each => each.index > members.confirmedIndex);
     return withChangesUpTo(listed, unconfirmed, index);
+  }
+
+  /**
+   * Gives the leading virtual member its URLs on the other paths, if it lacks them. The members
+   * forward their clients' keepalives there. Never rejects.
+   */
+  async advertiseAllPaths(): Promise<void> {
+    const { config, logger } = this.#context;
+    const { node, members } = this.#parts;
+    const [leader] = this.#cluster.virtual;
+    const peerUrls = [...new Set(leader.peerUrls.flatMap(url => onAllPaths(config, url)))].sort();
+    if (peerUrls.length === leader.peerUrls.length || this.isBusy || !node.servesReads) return;
+    this.#queued += 1;
+    try {
+      await this.#queue.run(async () => {
+        await this.#commit(encodeUpdate({ ...leader, peerUrls }, this.#requestId()));
+        await members.confirm();
+      });
+      logger.info({ urls: peerUrls }, 'the leading virtual member now has a URL on each path');
+    } catch (error) {
+      logger.debug({ reason: errorText(error) }, "could not add to a virtual member's URLs");
+    } finally {
+      this.#queued -= 1;
+    }
   }
 
   /** Handles a ConfChange that a member has proposed. Never rejects. */

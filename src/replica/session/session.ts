@@ -426,7 +426,9 @@ export class ReplicaSession {
   }
 
   #pollMembership(): void {
-    if (!(this.hasEndedReplication || this.#isAwaitingSource)) void this.members.poll();
+    if (this.hasEndedReplication || this.#isAwaitingSource) return;
+    void this.members.poll();
+    if (this.standby.usesFallbackPath) void this.changes.advertiseAllPaths();
   }
 
   async #scanForWrites(): Promise<void> {

@@ -1,6 +1,7 @@
 import type { Metrics } from '../../base/metrics.ts';
 import { learnerStats } from '../../learner/node/learner-stats.ts';
 import { EMPTY_STATUS, type ModeStatus } from '../../server/status/build-status.ts';
+import type { LinkPath } from '../peer/member-link.ts';
 import type { Transfer } from '../seeding/snapshot-sender.ts';
 import type { ReplicaSession } from './session.ts';
 
@@ -23,6 +24,8 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
   const { revision = 0, sourceRevision = 0, leases } = readiness.figures;
   const isReplicating =
     leader.isLeading && confirmed > 0 && session.isCaughtUp && readiness.hasSettled;
+  const pathTo = (id: bigint): LinkPath | undefined => session.standby.links.get(id)?.path;
+  const path = session.cluster.real.map(({ id }) => pathTo(id)).find(Boolean);
   const entries = Math.max(0, monitor.sourceCommitted - confirmed);
   return {
     phase: isReplicating ? 'replicating' : 'catching-up',
@@ -46,7 +49,8 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
     destination: {
       ...EMPTY_STATUS.destination,
       cluster_id: session.cluster.clusterId.toString(16),
-      endpoint: session.cluster.real[0]?.peerUrls[0] ?? '',
+      endpoint: path?.url ?? session.cluster.real[0]?.peerUrls[0] ?? '',
+      preferred_endpoint: path?.preferredUrl,
       revision,
       leases: leases ?? 0,
       consistent: !readiness.hasDifference,
@@ -74,6 +78,8 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
         id: id.toString(16),
         state,
         index: match,
+        url: pathTo(id)?.url,
+        preferred_url: pathTo(id)?.preferredUrl,
         ...(!isVoter && { non_voting: true }),
         ...transferStatus(session.sender.transferTo(id)),
       })),

@@ -1,4 +1,5 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import { required } from '../../base/util/required.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
@@ -10,9 +11,8 @@ import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { byAgreement, isVirtual } from '../cluster/standby-cluster.ts';
 import { TERMS_PER_LEADERSHIP } from '../core/terms.ts';
-import type { AdoptionRecord } from '../records/adoption-record.ts';
-import type { Logger } from '../../base/logger.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import type { AdoptionRecord } from '../records/adoption-record.ts';
 import { isListed } from '../records/known-clusters.ts';
 import { namesOf } from '../recovery/members.ts';
 import { settle } from '../recovery/survey.ts';
@@ -94,7 +94,9 @@ async function stageOfReserved(
     );
   if ((await config.dataDir.standbySaved.read()) !== undefined) return { kind: 'standby', view };
   const real = members.filter(member => !(member.isLearner || belongsTo(reservation, member)));
-  if (responses < Math.min(real.length, config.standbyPeers.length))
+  // Each member may respond once on each path.
+  const paths = Math.max(1, Math.floor(config.standbyPeers.length / real.length));
+  if (Math.ceil(responses / paths) < Math.min(real.length, config.standbyPeers.length))
     throw waitingFor('the other members of the destination, which may have been seeded');
   const cluster = { clusterId, real, virtual: adoptionMembers(reservation.id, real, ownUrls) };
   const [termLimit, startedMs] = [TERMS_PER_LEADERSHIP, Date.now()];

@@ -5,6 +5,7 @@ import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { isWildcard } from '../../config/values.ts';
+import { onAllPaths } from '../../config/virtual-urls.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { hasUrl, newMemberId } from '../../learner/membership/source-members.ts';
@@ -75,7 +76,7 @@ export async function planSwitchover(
     ),
     surveyMembers('standby', standbyPeers.http, session.cluster.real),
   ]);
-  const plan = planOf(instances, session, source.members, standby.members);
+  const plan = planOf(config, instances, session, source.members, standby.members);
   const problems = [
     !isSourceLive &&
       'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
@@ -125,6 +126,7 @@ function virtualUrlsOf({ virtualUrls }: InstanceSurvey): readonly string[] {
 }
 
 function planOf(
+  config: Config,
   instances: InstanceSurvey,
   session: ReplicaSession,
   sourceMembers: readonly Member[],
@@ -132,7 +134,7 @@ function planOf(
 ): SwitchoverPlan {
   const { learner, cluster, link } = session;
   const real = sourceMembers.filter(({ isLearner }) => !isLearner);
-  const virtual = newVirtualMembers(instances, cluster.clusterId, real);
+  const virtual = newVirtualMembers(config, instances, cluster.clusterId, real);
   const asLearner = { name: '', peerUrls: learner.peerUrls, clientUrls: [], isLearner: true };
   return {
     source: {
@@ -158,6 +160,7 @@ function planOf(
  * @param sourceId the cluster that it will follow
  */
 export function newVirtualMembers(
+  config: Config,
   instances: InstanceSurvey,
   sourceId: bigint,
   real: readonly Member[],
@@ -168,7 +171,7 @@ export function newVirtualMembers(
   const virtualAt = (i: number): Member => ({
     id: firstId + BigInt(i),
     name: virtualName(sourceId, i),
-    peerUrls: urls.slice(i, i + 1),
+    peerUrls: urls.slice(i, i + 1).flatMap(url => onAllPaths(config, url).sort()),
     clientUrls: [],
     isLearner: false,
   });
