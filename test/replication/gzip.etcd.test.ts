@@ -91,7 +91,7 @@ describe.concurrent('mirror mode', () => {
     writeFileSync(passwordFile, 'secret', { mode: 0o600 });
     const login = ['--source-user=reader', `--source-password-file=${passwordFile}`];
     await using pair = await startPair({
-      syncerArgs: ['--compression=on', '--auth=off', ...login],
+      syncerArgs: ['--compression=on', '--auth=skip', ...login],
     });
     const { source, destination, syncer } = pair;
     for (const command of [
