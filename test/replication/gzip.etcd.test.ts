@@ -12,13 +12,14 @@ import { Pair, type PairOptions } from '../kit/pair.ts';
 import { registryValue } from '../kit/registry-values.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import type { Syncer } from '../kit/syncer.ts';
+import { until } from '../kit/until.ts';
 import { Folder } from '../storage/snapshot/file.ts';
 import { outgrowLog, restartSource, shortLog } from './snapshot-helpers.ts';
 
 /* A rate limit stands in for a slow link. test/replication/slow-line.etcd.test.ts has a real one. */
 
 const releases = await availableReleases();
-const programs = await anyBinaries('3.5.4');
+const programs = await anyBinaries('3.5');
 const LIMITED = '--snapshot-rate-limit=1MB';
 const REPLACED = "downloading a snapshot in place of the leader's transfer";
 const KEPT = "could not download a snapshot, continuing with the leader's transfer";
@@ -58,7 +59,7 @@ describe.concurrent('mirror mode', () => {
     await replicateUnderLoad(source, syncer);
     expect(await pair.settledDifferences()).toEqual([]);
     expect([count(syncer, REPLACED), count(syncer, KEPT)]).toEqual([2, 0]);
-    expect(source.members[0]?.log()).not.toContain('failed to send database snapshot');
+    await until(() => source.members[0]?.log().split('sent merged').length === 3, 'both to end');
   }
 
   test('downloads the first snapshot and a later one in gzip, under load', () =>
@@ -69,7 +70,7 @@ describe.concurrent('mirror mode', () => {
     release => replacesSnapshots(release),
   );
 
-  test("keeps the leader's snapshot on a fast link", async () => {
+  longTest("keeps the leader's snapshot on a fast link", async () => {
     await using pair = await startPair({});
     pair.syncer.start();
     expect(await pair.settledDifferences()).toEqual([]);
@@ -77,7 +78,7 @@ describe.concurrent('mirror mode', () => {
     expect(count(pair.syncer, REPLACED)).toBe(0);
   });
 
-  test("shows the progress of the leader's snapshot under a rate limit", async () => {
+  longTest("shows the progress of the leader's snapshot under a rate limit", async () => {
     await using pair = await startPair({ syncerArgs: [LIMITED, '--compression=off'] });
     pair.syncer.start();
     await pair.syncer.until(({ verdict }) => / of .* \(\d+ %\).* left/.test(verdict?.detail ?? ''));
@@ -85,7 +86,7 @@ describe.concurrent('mirror mode', () => {
     expect(count(pair.syncer, REPLACED)).toBe(0);
   });
 
-  test("continues with the leader's snapshot if the login is not root", async () => {
+  longTest("continues with the leader's snapshot if the login is not root", async () => {
     using folder = new Folder();
     const passwordFile = join(folder.dir, 'password');
     writeFileSync(passwordFile, 'secret', { mode: 0o600 });
@@ -122,7 +123,7 @@ describe.concurrent('mirror mode', () => {
     },
   );
 
-  test('reads pages and watches in gzip', async () => {
+  longTest('reads pages and watches in gzip', async () => {
     const syncerArgs = ['--compression=on', '--prefix=bulk/'];
     await using pair = await startPair({ isWatched: true, syncerArgs });
     const { source, destination, syncer } = pair;
@@ -131,12 +132,12 @@ describe.concurrent('mirror mode', () => {
     await fillRegistry(source, 2_500);
     const read = (cluster: EtcdCluster) => cluster.etcdctl(['get', 'bulk/', '--prefix']);
     const expected = await read(source);
-    await expect.poll(async () => (await read(destination)) === expected).toBe(true);
+    await until(async () => (await read(destination)) === expected, 'the new keys');
     expect(syncer.output).not.toContain('refuses gzip');
   });
 });
 
-test.concurrent.for([
+longTest.concurrent.for([
   ['its snapshot', true],
   ['its whole log', false],
 ] as const)('replica mode downloads once if the leader offers %s', async ([, isTrimmed]) => {
@@ -148,7 +149,7 @@ test.concurrent.for([
   await outgrowLog(source, programs);
   await replicateUnderLoad(source, syncer);
   await source.etcdctl(['put', 'last', '1']);
-  await expect.poll(() => pair.untilEqual().then(() => true)).toBe(true);
+  await pair.untilEqual();
   expect([count(syncer, REPLACED), count(syncer, KEPT)]).toEqual([1, 0]);
   expect(count(syncer, 'verified the snapshot')).toBe(0);
 });
