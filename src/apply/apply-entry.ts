@@ -3,6 +3,7 @@ import type { Applied, StateReader } from '../base/model/changes.ts';
 import { WireError } from '../etcd/wire/cursor.ts';
 import { decodePayload } from '../etcd/wire/internal-raft-request.ts';
 import { type Entry, EntryType, type Payload } from '../etcd/wire/types.ts';
+import { findUnknownField } from '../etcd/wire/unknown-fields.ts';
 import { applyRequest, catchRefusal, NO_OP, toApplied } from './applier-stack.ts';
 import { applyConfChange, applyV2, isV2Write } from './membership.ts';
 import { CONF_CHANGE_SWITCHES, evaluateReadings, relevantSwitches } from './readings.ts';
@@ -30,6 +31,7 @@ export function applyEntry(entry: Entry, state: StateReader, profile: SourceProf
   try {
     switch (entry.type) {
       case EntryType.Normal:
+        if (profile.isNewer) refuseUnknownField(entry);
         return applyPayload(decodePayload(entry.data, decodeOptions(profile)), state, profile);
       case EntryType.ConfChange:
         return evaluateReadings(profile.readings, CONF_CHANGE_SWITCHES, semantics =>
@@ -63,6 +65,14 @@ export function applyPayload(
   return evaluateReadings(readings, relevantSwitches(request, state), semantics =>
     catchRefusal(() => applyRequest(request, header, state, semantics, minLeaseTtl)),
   );
+}
+
+/** Guessing what a newer version did with such a field could make the standby differ unnoticed. */
+function refuseUnknownField({ index, term, data }: Entry): void {
+  const field = findUnknownField(data);
+  if (field === undefined) return;
+  const message = `entry ${index} has ${field}, which the source's version of etcd may know and this etcd-syncer does not`;
+  throw new SyncerError('SOURCE_ENTRY_UNKNOWN', message, { index, term });
 }
 
 /** Allows v2 requests if any member may be running a version that decodes them. */

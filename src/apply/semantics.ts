@@ -101,6 +101,8 @@ export function representativeReleases(versions: readonly string[]): string[] {
   });
 }
 
+const AFTER_ALL_PATCHES = Number.MAX_SAFE_INTEGER;
+
 /**
  * Splits a version into minor version and patch. Anything before 3.4 counts as 3.4.0, and anything
  * after 3.7 as the newest 3.7 patch.
@@ -108,7 +110,7 @@ export function representativeReleases(versions: readonly string[]): string[] {
 function parseVersion(version: string): { minorVersion: keyof Patches; patch: number } {
   const [major = 0, minor = 0, patch = 0] = versionNumbers(version);
   if (major < 3 || (major === 3 && minor < 4)) return { minorVersion: '3.4', patch: 0 };
-  if (major > 3 || minor > 7) return { minorVersion: '3.7', patch: Number.MAX_SAFE_INTEGER };
+  if (major > 3 || minor > 7) return { minorVersion: '3.7', patch: AFTER_ALL_PATCHES };
   return { minorVersion: `3.${minor}` as keyof Patches, patch };
 }
 
@@ -136,7 +138,8 @@ export function sourceProfile(
 ): SourceProfile {
   const known = versions.length === 0 ? FALLBACK_VERSIONS : sortByFrequency(versions);
   const readings = known.flatMap(version => readingsOf(version, voters, maxLearners));
-  return { readings, minLeaseTtl };
+  const isNewer = versions.some(version => parseVersion(version).patch === AFTER_ALL_PATCHES);
+  return { readings, minLeaseTtl, ...(isNewer && { isNewer }) };
 }
 
 /** One release of each minor version, for when no member's version is known. */

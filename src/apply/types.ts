@@ -75,4 +75,6 @@ export interface SourceProfile {
    * timeout).
    */
   readonly minLeaseTtl: number;
+  /** Set if a member is newer than any known version, so that it may act on unknown fields. */
+  readonly isNewer?: true;
 }

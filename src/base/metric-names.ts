@@ -118,6 +118,11 @@ export const METRICS = {
     etcd_syncer_standbys: gauge(
       'Passive instances that follow this instance; 0 if each instance follows the source directly.',
     ),
+    etcd_syncer_condition: gauge(
+      '1 for the state (met, unmet or unknown) of each condition that a good verdict now requires.',
+      'condition',
+      'state',
+    ),
     etcd_syncer_old_source_state: gauge(
       "After a promotion, 1 for the old source's state: unreachable, fenced, writable, standby, replaced or unknown.",
       'state',

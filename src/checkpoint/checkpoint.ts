@@ -81,7 +81,7 @@ export function filterHash({ text }: Pick<KeyFilter, 'text'>): string {
  * number cannot hold 64 bits. The learner's ID is stored as `seat`.
  */
 export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
-  const { known, seeding, promoted, upstream = [] } = checkpoint;
+  const { known, seeding, audited, promoted, upstream = [] } = checkpoint;
   const fields = {
     format: formatOf(checkpoint),
     cluster_id: checkpoint.clusterId.toString(16),
@@ -98,6 +98,8 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
       reached: Buffer.from(seeding.reached, 'latin1').toString('base64'),
     },
     saved_revision: checkpoint.savedRevision,
+    follows_failback: checkpoint.followsFailback || undefined,
+    audited: audited && [audited.revision, audited.version],
     promoted: promoted && encodePromoted(promoted),
     filter: checkpoint.filter,
     skips_auth: checkpoint.skipsAuth || undefined,
@@ -221,6 +223,10 @@ const COMMON_FIELDS = z.object({
   filter: lenient(z.string()),
   skips_auth: FLAG,
   keeps_foreign: FLAG,
+  follows_failback: FLAG,
+  audited: lenient(
+    z.tuple([NATURAL, NATURAL]).transform(([revision, version]) => ({ revision, version })),
+  ),
   history: NATURAL.optional(),
   diverged: lenient(z.string()),
   successor: lenient(HEX_ID),
@@ -257,6 +263,8 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     known: fields.known,
     isChangingAuth: fields.changing_auth,
     seeding: fields.seeding,
+    followsFailback: fields.follows_failback,
+    audited: fields.audited,
     savedRevision: fields.format === FAILBACK_FORMAT_VERSION ? fields.saved_revision : undefined,
     promoted: fields.format === PROMOTED_FORMAT_VERSION ? fields.promoted : undefined,
     filter: fields.filter,

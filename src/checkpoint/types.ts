@@ -45,6 +45,10 @@ export interface Checkpoint {
    * therefore be overwritten. Present until the destination has been seeded.
    */
   readonly savedRevision?: number | undefined;
+  /** True if a failback began this direction, so that the destination has been a primary. */
+  readonly followsFailback?: boolean | undefined;
+  /** Up to where other clients' writes at the destination are known to have left its keys alone. */
+  readonly audited?: AuditMark | undefined;
   /** Set once the destination is promoted. Nothing is replicated to it afterwards. */
   readonly promoted?: Promoted | undefined;
   /** Hash of the filter that the destination was written with; see filterHash. */
@@ -78,6 +82,12 @@ export interface Checkpoint {
   readonly learnerId?: bigint | undefined;
   /** Clusters whose changes the source receives through other etcd-syncers; see upstreamOf. */
   readonly upstream?: readonly bigint[] | undefined;
+}
+
+/** A destination revision, and the checkpoint key's version then. Revision 0 demands a comparison. */
+export interface AuditMark {
+  readonly revision: number;
+  readonly version: number;
 }
 
 export interface KnownEntry {

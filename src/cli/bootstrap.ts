@@ -17,6 +17,7 @@ import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
 import { ProgressBar } from './progress-bar.ts';
 import { parseMembers } from './shell-commands.ts';
 import { sourceOf } from './sources.ts';
+import { inMirrorDirection } from './stored-direction.ts';
 
 /*
  * The `bootstrap` command, which makes the initial copy ("seeds" the destination) in mirror mode
@@ -91,7 +92,7 @@ export function bootstrapCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & BootstrapFlags) => {
-      const config = await loadKeyConfig(options);
+      const config = await inMirrorDirection(await loadKeyConfig(options));
       requireMirror('bootstrap', config);
       validateFlags(options);
       if (options.standbyOut === undefined) requireEndpoints('dest', config);

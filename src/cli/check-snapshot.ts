@@ -1,7 +1,6 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { ByteString } from '../base/model/bytes.ts';
+import { temporaryFolder } from '../base/util/temporary-folder.ts';
 import type { SnapshotContents } from '../mirror/check/snapshot-check.ts';
 import { loadState } from '../storage/snapshot/load-state.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
@@ -21,32 +20,34 @@ import { Store } from '../storage/state/store.ts';
  */
 const DELETION_WINDOW_REVISIONS = 100_000;
 
+interface SnapshotOptions {
+  readonly clusterId: bigint;
+  /** Holds the store if the temporary folder is not writable. */
+  readonly dataDir: string;
+  readonly signal: AbortSignal;
+}
+
 /**
  * Loads a snapshot into a temporary store for the duration of `use`. The file orders its rows by
  * revision, but the comparison needs them ordered by key.
  */
 export async function withSnapshot<T>(
   path: string,
-  clusterId: bigint,
-  signal: AbortSignal,
+  { clusterId, dataDir, signal }: SnapshotOptions,
   use: (contents: SnapshotContents) => Promise<T>,
 ): Promise<T> {
   await using file = await SnapshotFile.open(path);
   await file.verify();
   const { index, term } = file.meta;
-  const dir = await mkdtemp(join(tmpdir(), 'etcd-syncer-check-'));
-  try {
-    await using store = await Store.open(join(dir, 'state'), clusterId);
-    const position = { index, term };
-    const onProgress = (): void => undefined;
-    await loadState(file, store, { position, membership: undefined, onProgress, signal });
-    const deletionsAfter = file.meta.revision - DELETION_WINDOW_REVISIONS;
-    const deleted = await readDeletions(file, deletionsAfter);
-    const deletedAt = (key: ByteString): number | undefined => deleted.get(key);
-    return await use({ state: storeReader(store), deletedAt, deletionsAfter });
-  } finally {
-    await rm(dir, { recursive: true, force: true });
-  }
+  await using folder = await temporaryFolder('etcd-syncer-check-', dataDir);
+  await using store = await Store.open(join(folder.path, 'state'), clusterId);
+  const position = { index, term };
+  const onProgress = (): void => undefined;
+  await loadState(file, store, { position, membership: undefined, onProgress, signal });
+  const deletionsAfter = file.meta.revision - DELETION_WINDOW_REVISIONS;
+  const deleted = await readDeletions(file, deletionsAfter);
+  const deletedAt = (key: ByteString): number | undefined => deleted.get(key);
+  return await use({ state: storeReader(store), deletedAt, deletionsAfter });
 }
 
 /** Maps each key whose newest row is a tombstone later than `after` to the revision of that deletion. */

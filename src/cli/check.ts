@@ -144,7 +144,8 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
     if (snapshot === undefined || clusterId === undefined) {
       return await checkAndRepair(config, flags, common);
     }
-    return await withSnapshot(snapshot, clusterId, signal, async contents => ({
+    const dataDir = config.dataDir.path;
+    return await withSnapshot(snapshot, { clusterId, dataDir, signal }, async contents => ({
       report: await compareWithSnapshot({ ...common, clusterId, contents }),
     }));
   } catch (error) {

@@ -1,21 +1,28 @@
 import { resolve } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import { restoreOwnership } from '../base/util/files.ts';
+import { printable } from '../base/util/printable.ts';
 import { contextOf } from '../config/context.ts';
 import type { LoadedConfig } from '../config/load.ts';
 import { requireEndpoints } from '../config/required.ts';
+import { abortFailback } from '../mirror/failback/abort.ts';
 import {
   type MirrorFailbackPlan,
   planFailback,
   prepareOldSource,
 } from '../mirror/failback/failback.ts';
 import { type Pair, withPair } from '../mirror/failback/pair.ts';
-import { type ReverseFiles, writeReverseFiles } from '../mirror/failback/reverse-files.ts';
-import type { SavedData } from '../server/status/switchover-status.ts';
+import { writeReverseFiles } from '../mirror/failback/reverse-files.ts';
 import { interruptSignal, printResult, stderrLogger } from './command-io.ts';
 import { confirm } from './confirm.ts';
-import { nextSteps } from './failback-next-steps.ts';
-import { mirrorEndText, mirrorPlanText } from './failback-report.ts';
+import { followReversal, type ReadService } from './failback-mirror-follow.ts';
+import { LAST_STEPS, nextSteps } from './failback-next-steps.ts';
+import {
+  type MirrorFailbackResult,
+  mirrorAbortText,
+  mirrorEndText,
+  mirrorPlanText,
+} from './failback-report.ts';
 import { completeConfig } from './load-config.ts';
 import { sourceOf } from './sources.ts';
 
@@ -27,60 +34,70 @@ export interface FailbackFlags {
   readonly json?: boolean;
 }
 
-/** The output of --json. */
-export interface MirrorFailbackResult {
-  readonly outcome: 'ready' | 'not-ready' | 'prepared';
-  readonly plan: MirrorFailbackPlan;
-  readonly saved?: SavedData | undefined;
-  readonly files?: ReverseFiles | undefined;
-  readonly next_steps?: readonly string[];
-}
-
 /** Runs `failback` in mirror mode, in this process. Returns false if there are blockers. */
-export async function failBackMirror(loaded: LoadedConfig, flags: FailbackFlags): Promise<boolean> {
+export async function failBackMirror(
+  loaded: LoadedConfig,
+  flags: FailbackFlags,
+  readService: ReadService,
+): Promise<boolean> {
   if (loaded.config.source === 'zookeeper')
     throw new SyncerError('FAILBACK_REFUSED', 'nothing can be replicated back to ZooKeeper');
-  if (flags.abort === true) {
-    const text =
-      '--abort applies to replica mode only: in mirror mode, the old source keeps its data until etcd-syncer starts in the reverse direction';
-    throw new SyncerError('FAILBACK_REFUSED', text);
-  }
   requireEndpoints('source', loaded.config);
   requireEndpoints('dest', loaded.config);
   const config = await completeConfig(loaded.config);
-  const result = await withPair(contextOf(config, stderrLogger(config)), pair =>
-    carryOut(pair, { ...loaded, config }, flags),
+  const context = contextOf(config, stderrLogger(config));
+  if (flags.abort === true) {
+    const oldSource = (await abortFailback(context)).toString(16);
+    printResult(flags, { outcome: 'rolled-back' }, () => mirrorAbortText(oldSource));
+    return true;
+  }
+  const result = await withPair(context, pair =>
+    carryOut(pair, { ...loaded, config }, flags, readService),
   );
-  const { outcome, plan, saved, next_steps: steps } = result;
-  printResult(flags, result, () => (steps ? mirrorEndText(plan, saved, steps) : ''));
-  return outcome !== 'not-ready';
+  printResult(flags, result, () => (result.outcome === 'prepared' ? mirrorEndText(result) : ''));
+  return result.outcome !== 'not-ready';
 }
 
 async function carryOut(
   pair: Pair,
   loaded: LoadedConfig,
   flags: FailbackFlags,
+  readService: ReadService,
 ): Promise<MirrorFailbackResult> {
-  const { dataDir } = loaded.config;
   const { preflight } = sourceOf(loaded.config);
-  const signal = interruptSignal('the failback was interrupted: repeat the command');
-  const plan = await planFailback(pair, {
-    preflight,
-    commonRevision: flags.commonRevision,
-    signal,
-  });
+  const signal = interruptSignal('the command was interrupted: repeat it to continue the failback');
+  const { commonRevision } = flags;
+  const service = await readService();
+  const plan = await planFailback(pair, { preflight, commonRevision, signal });
   signal.throwIfAborted();
-  (flags.json === true ? process.stderr : process.stdout).write(mirrorPlanText(plan));
+  const output = flags.json === true ? process.stderr : process.stdout;
+  output.write(mirrorPlanText(plan, service?.old_source));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   if (!plan.already_prepared)
     await confirm(`Overwrite cluster ${plan.old_source.cluster_id}?`, flags);
+  const prepared = await prepare(pair, plan, loaded, signal);
+  const obstacle = await followReversal(pair, readService, signal);
+  if (obstacle === undefined) return { ...prepared, reversed: true, next_steps: LAST_STEPS };
+  process.stderr.write(
+    `The old source is not being overwritten yet, because ${printable(obstacle)}.\n`,
+  );
+  const steps = nextSteps(loaded, service && prepared.files, process.env);
+  return { ...prepared, reversed: false, next_steps: steps };
+}
+
+async function prepare(
+  pair: Pair,
+  plan: MirrorFailbackPlan,
+  loaded: LoadedConfig,
+  signal: AbortSignal,
+): Promise<MirrorFailbackResult> {
+  const { dataDir } = loaded.config;
   try {
     const saved = plan.already_prepared ? undefined : await prepareOldSource(pair, plan, signal);
     const folder = resolve(dataDir.path, `config-from-${plan.promoted.cluster_id}`);
     const files = pair.hasReverseOptions ? undefined : await writeReverseFiles(loaded, folder);
-    const steps = nextSteps(loaded, files, process.env);
-    return { outcome: 'prepared', plan, saved, files, next_steps: steps };
+    return { outcome: 'prepared', plan, saved, files };
   } finally {
     await restoreOwnership(dataDir.path);
   }

@@ -5,18 +5,18 @@ import type { ReverseFiles } from '../mirror/failback/reverse-files.ts';
 import { reverseOptions } from '../mirror/failback/reverse-options.ts';
 import { shellQuote } from './shell-commands.ts';
 
-/* Tells the operator how to start the reverse direction after a failback in mirror mode. */
+/* Tells the operator how to start the reverse direction, if no running etcd-syncer has done so. */
 
 const SERVICE_CONFIG = '/etc/etcd-syncer/config.yaml';
 const DROP_IN_FOLDER = '/etc/systemd/system/etcd-syncer.service.d';
 /** The options that the chart derives from values of its own, and logins, which may be secret. */
 const CONNECTION_OPTION = /^(source|dest)-(endpoints|cacert|cert|key|user|password-file)$/;
-const LAST_STEPS = [
+export const LAST_STEPS = [
   'When `etcd-syncer status` shows `replicating`, run `etcd-syncer check`.',
   'To move the primary back, stop its clients and run `etcd-syncer promote`. Another `etcd-syncer failback` then restores the original direction.',
 ];
 
-/** @param files undefined if the command already had the reverse configuration */
+/** @param files undefined unless a running etcd-syncer needs the reverse configuration */
 export function nextSteps(
   loaded: LoadedConfig,
   files: ReverseFiles | undefined,
@@ -24,7 +24,7 @@ export function nextSteps(
 ): readonly string[] {
   if (files === undefined)
     return [
-      'Start etcd-syncer with these options. If it is running, it continues by itself.',
+      'Start etcd-syncer with its usual options. If it is running, it continues by itself.',
       ...LAST_STEPS,
     ];
   const isInPod = environment.KUBERNETES_SERVICE_HOST !== undefined;

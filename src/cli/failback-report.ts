@@ -2,6 +2,8 @@ import { join } from 'node:path';
 import { printable } from '../base/util/printable.ts';
 import { formatCountOf } from '../base/util/units.ts';
 import type { MirrorFailbackPlan } from '../mirror/failback/failback.ts';
+import type { ReverseFiles } from '../mirror/failback/reverse-files.ts';
+import { findOldSourceProblem, type OldSourceStatus } from '../server/status/old-source-status.ts';
 import type {
   FailbackCheck,
   FailbackStatus,
@@ -9,10 +11,22 @@ import type {
 } from '../server/status/switchover-status.ts';
 import { initialClusterAdvice } from './switchover-report.ts';
 
-export function planText(plan: FailbackCheck): string {
+/** The output of --json in mirror mode. */
+export interface MirrorFailbackResult {
+  readonly outcome: 'ready' | 'not-ready' | 'prepared';
+  readonly plan: MirrorFailbackPlan;
+  readonly saved?: SavedData | undefined;
+  /** True once the old source has the promoted cluster's data, and follows it. */
+  readonly reversed?: boolean;
+  readonly files?: ReverseFiles | undefined;
+  readonly next_steps?: readonly string[];
+}
+
+export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string {
   const { old_source: old } = plan;
   return textOf([
     ...clusterLines(plan),
+    ...writeLines(watched),
     '',
     'A failback will:',
     `  1. Fence the old source, with virtual members at ${old.virtual_peer_urls.join(', ')}.`,
@@ -48,12 +62,11 @@ export function endText(
   ]);
 }
 
-export function mirrorPlanText(plan: MirrorFailbackPlan): string {
+export function mirrorPlanText(plan: MirrorFailbackPlan, watched?: OldSourceStatus): string {
   const steps = [
     "Save the old source's snapshot, and its changes after the common revision, in the data directory.",
     ...plan.stale_learners.map(id => `Remove etcd-syncer's learner ${id} from it.`),
-    "Allow etcd-syncer to overwrite it with the promoted cluster's data.",
-    'Write the configuration for that direction, which you then start.',
+    "Reverse etcd-syncer, which overwrites it with the promoted cluster's data and keeps it as that cluster's standby.",
   ];
   const intent = plan.already_prepared
     ? ['An earlier failback has already saved and prepared the old source.']
@@ -66,22 +79,47 @@ export function mirrorPlanText(plan: MirrorFailbackPlan): string {
   return textOf([
     ...clusterLines(plan),
     ...(plan.promoted_at === undefined ? [] : [`Promoted at: ${plan.promoted_at}`]),
+    ...(plan.already_prepared ? [] : writeLines(watched)),
     ...(plan.blockers.length === 0 ? ['', ...intent] : []),
     ...verdictLines(plan),
   ]);
 }
 
-export function mirrorEndText(
-  { old_source: old, promoted }: MirrorFailbackPlan,
-  saved: SavedData | undefined,
-  nextSteps: readonly string[],
-): string {
+export function mirrorEndText(result: MirrorFailbackResult): string {
+  const { plan, saved, files, reversed, next_steps = [] } = result;
+  const [old, promoted] = [plan.old_source.cluster_id, plan.promoted.cluster_id];
   return textOf([
     ...(saved ? savedLines(saved) : []),
+    ...(files
+      ? [`Wrote the options in the new order, which you need not install: ${files.config}`]
+      : []),
     '',
-    `To make cluster ${old.cluster_id} the standby of cluster ${promoted.cluster_id}:`,
-    ...numbered(nextSteps),
+    reversed
+      ? `Failback complete. Cluster ${old} is now the standby of cluster ${promoted}.`
+      : `To make cluster ${old} the standby of cluster ${promoted}:`,
+    ...numbered(next_steps),
   ]);
+}
+
+export function mirrorAbortText(oldSource: string): string {
+  return `The failback was rolled back. Cluster ${oldSource} has all its data and accepts writes: let clients use only one of the two clusters.\n`;
+}
+
+/** @param watched undefined unless a running etcd-syncer has been watching both clusters */
+function writeLines(watched: OldSourceStatus | undefined): readonly string[] {
+  const describe = (at: string | undefined): string =>
+    at ??
+    (watched ? 'none seen since the promotion' : 'unknown, because no etcd-syncer is watching');
+  const problem = watched && findOldSourceProblem(watched, Date.now());
+  return [
+    `Last client write at the old source:       ${describe(watched?.last_client_write_at)}`,
+    `Last client write at the promoted cluster: ${describe(watched?.promoted_last_client_write_at)}`,
+    ...(problem?.state === 'bad'
+      ? [
+          'Warning: clients have written to the old source in the last five minutes. Move them first.',
+        ]
+      : []),
+  ];
 }
 
 function numbered(steps: readonly string[]): readonly string[] {

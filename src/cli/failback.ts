@@ -30,12 +30,9 @@ Examples:
   etcd-syncer failback --config=/etc/etcd-syncer/config.yaml
   etcd-syncer failback --abort --config=/etc/etcd-syncer/config.yaml      # roll back the one in progress
 
-In mirror mode, give it the options of the direction that the promotion ended, on any host. It saves the old source
-in --data-dir, writes the configuration for the reverse direction there, and prints how to start it. The learner
-options that you give are used for that direction. The command can be repeated at any point.
-
-In replica mode, it needs the etcd-syncer that promoted the standby. If that has stopped since, start it with
---after-promote. If a failback is in progress, this command follows it. Ctrl-C does not stop the failback.
+Give it the service's usual options. The service reverses its direction by itself, with no edit and no restart. If it
+has stopped since the promotion, start it with --after-promote. If a failback is in progress, this command follows
+it, and it can be repeated at any point. In mirror mode, the command itself saves the old source, in --data-dir.
 
 Exit code 0: done, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back, with
 the reason in the output.`;
@@ -58,7 +55,7 @@ export function failbackCommand(parent: Command): void {
       parseCount,
     )
     .addOption(
-      new Option('--abort', 'roll back the failback that is in progress (replica mode)').conflicts([
+      new Option('--abort', 'roll back the failback that is in progress').conflicts([
         'dryRun',
         'commonRevision',
       ]),
@@ -67,7 +64,7 @@ export function failbackCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Record<string, unknown> & FailbackFlags) => {
       const isDone = (await isMirror(flags))
-        ? await failBackMirror(settingsOf(flags), flags)
+        ? await failBackMirror(settingsOf(flags), flags, () => readService(flags))
         : await failBackReplica(flags);
       if (!isDone) process.exitCode = EXIT_NOT_DONE;
     });
@@ -78,13 +75,21 @@ async function isMirror(flags: Record<string, unknown>): Promise<boolean> {
   const config = configOf(flags);
   const given = givenOptions(flags);
   if (given.has('mode') || config.source !== 'raft') return config.mode === 'mirror';
+  const status = await readService(flags);
+  return status === undefined ? given.has('destEndpoints') : status.mode !== 'replica';
+}
+
+/** Returns the status of the active instance, or undefined if none responds. */
+async function readService(flags: Record<string, unknown>): Promise<Status | undefined> {
+  const config = configOf(flags);
   const logger = stderrLogger(config);
   try {
-    using running = await openTarget(config, given, logger);
-    return (await fetchStatus(running)).mode !== 'replica';
+    using running = await openTarget(config, givenOptions(flags), logger);
+    // While the direction changes, no instance is active.
+    return await running.findActive().catch(() => fetchStatus(running));
   } catch (error) {
-    logger.debug({ reason: errorText(error) }, 'no running etcd-syncer has reported its mode');
-    return given.has('destEndpoints');
+    logger.debug({ reason: errorText(error) }, 'no running etcd-syncer has reported its status');
+    return undefined;
   }
 }
 
@@ -156,7 +161,8 @@ async function join(running: RunningSyncer, failback: FailbackStatus): Promise<R
 async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Result> {
   const request = { common_revision: flags.commonRevision };
   const plan = (await post(running, FAILBACK_PATHS.check, request)) as FailbackCheck;
-  (flags.json === true ? process.stderr : process.stdout).write(planText(plan));
+  const { old_source } = await fetchStatus(running);
+  (flags.json === true ? process.stderr : process.stdout).write(planText(plan, old_source));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   const overwrite = plan.old_source.cluster_id;

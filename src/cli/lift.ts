@@ -14,6 +14,7 @@ import { withoutDestination } from '../mirror/ha/learner-record.ts';
 import { printResult, stderrLogger } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
 import { restoreCommands, type StandbyMember, shellQuote } from './shell-commands.ts';
+import { inMirrorDirection } from './stored-direction.ts';
 
 /*
  * The `lift` command, which prints how to raise ("lift") the destination's revision far above the
@@ -47,7 +48,7 @@ export function liftCommand(parent: Command): void {
     .option('--json', 'print the commands as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
-      const config = configOf(options);
+      const config = await inMirrorDirection(configOf(options));
       if (config.mode === 'replica') {
         const text =
           "lift needs --mode=mirror: in replica mode the standby already has the source's revisions";

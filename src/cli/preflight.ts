@@ -8,6 +8,7 @@ import { interruptSignal, stderrLogger } from './command-io.ts';
 import { addOptions, settingsOf } from './command-options.ts';
 import { completeConfig } from './load-config.ts';
 import { modeOf } from './modes.ts';
+import { inMirrorDirection } from './stored-direction.ts';
 
 const EXIT_FAILED = 3;
 const LABEL = {
@@ -52,7 +53,7 @@ export function preflightCommand(parent: Command): void {
     .action(async (options: Record<string, unknown>) => {
       const loaded = settingsOf(options);
       refuseUnsafeOptions(loaded);
-      const config = await completeConfig(loaded.config);
+      const config = await inMirrorDirection(await completeConfig(loaded.config));
       const mode = modeOf(config);
       mode.validateOptions(config);
       await mode.validateFiles(config, process.env);

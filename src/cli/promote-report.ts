@@ -129,6 +129,15 @@ export function interimText(status: PromotionStatus): string {
   return [headline(status), ...warningLines].map(printable).join('\n');
 }
 
+/** The warnings come first, since some of them say what to do before any client moves. */
+export function completionText({ warnings }: PromotionStatus): string {
+  const lines = warnings.map(issue => printable(`  ${issueText(issue)}`));
+  return [
+    ...(lines.length > 0 ? ['Before you switch clients:', ...lines] : []),
+    'Promotion complete. Switch clients to the destination now.',
+  ].join('\n');
+}
+
 function headline(status: PromotionStatus, refusal = 'Not promoted.'): string {
   const { dry_run, ready, promoted_at, complete, promoted_before, seconds, step, error } = status;
   if (promoted_at !== undefined && complete === undefined) {

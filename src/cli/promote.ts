@@ -25,6 +25,7 @@ import { FENCE_TIMEOUT_SECONDS, fenceAndPromote, type PromotionMethod } from './
 import { promotionText, standbyOnlyText, statusToReport } from './promote-report.ts';
 import type { StandbyOnlyFlags } from './promote-standby-only.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
+import { inMirrorDirection } from './stored-direction.ts';
 import { givenOptions, openTarget, verifyTarget } from './target.ts';
 
 /*
@@ -197,7 +198,8 @@ async function promote(
   // The methods that work in this process are imported on demand, since they are slow to load.
   if (flags.standbyOnly) {
     const { fromStandby } = await import('./promote-standby-only.ts');
-    return { status: await run(fromStandby(context, flags, signal)) };
+    const current = contextOf(await inMirrorDirection(config), logger);
+    return { status: await run(fromStandby(current, flags, signal)) };
   }
   using running = await openTarget(config, given, logger);
   try {

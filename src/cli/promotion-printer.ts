@@ -3,7 +3,7 @@ import { printable } from '../base/util/printable.ts';
 import { formatSeconds } from '../base/util/units.ts';
 import type { LeaseCounts, PromotionStatus } from '../server/promotion/types.ts';
 import { describeStepProgress, type StepProgress } from '../server/promotion/types.ts';
-import { interimText } from './promote-report.ts';
+import { completionText, interimText } from './promote-report.ts';
 import { drawLine, type Screen } from './screen.ts';
 
 /** Interval between log lines about the progress of one step. */
@@ -47,7 +47,7 @@ export class PromotionPrinter implements Disposable {
     // `complete` is set, to true or false, once clients can switch. Announce that only when it
     // happens during this command, not for a promotion that had finished earlier.
     if (isOpenToClients && this.#wasOpenToClients === false && !promotion.promoted_before)
-      this.#printLine('Promotion complete. Switch clients to the destination now.');
+      this.#printLine(completionText(promotion));
     this.#wasOpenToClients = isOpenToClients;
     if (this.#screen.isTTY === true) this.#draw(promotion);
     else if (isNew || (promotion.progress !== undefined && nowMs - this.#loggedMs > PROGRESS_MS)) {

@@ -5,6 +5,7 @@ import { printResult, stderrLogger } from './command-io.ts';
 import { addOptions } from './command-options.ts';
 import { loadKeyConfig, requireMirror } from './load-config.ts';
 import { sourceOf } from './sources.ts';
+import { inMirrorDirection } from './stored-direction.ts';
 
 /*
  * The `resync` command, for a source that was restored from a backup or rebuilt. It only rewrites
@@ -40,7 +41,7 @@ export function resyncCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ResyncFlags) => {
-      const config = await loadKeyConfig(options);
+      const config = await inMirrorDirection(await loadKeyConfig(options));
       requireMirror('resync', config);
       requireEndpoints('dest', config);
       const dryRun = options.dryRun === true;

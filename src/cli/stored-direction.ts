@@ -1,5 +1,6 @@
 import { SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Config } from '../config/options.ts';
+import { canReverse, isStoredReversed, reverseConfig } from '../mirror/failback/reverse-options.ts';
 import { withStoredDirection } from '../replica/records/direction.ts';
 import { stderrLogger } from './command-io.ts';
 
@@ -7,13 +8,15 @@ import { stderrLogger } from './command-io.ts';
 const NO_ACCESS = new Set(['EACCES', 'EPERM', 'ENOTDIR']);
 
 /**
- * Returns the configuration for the current direction of replication, which a switchover reverses.
+ * Returns the configuration for the current direction of replication, which a switchover or a failback reverses.
  * A user who may not read the data directory gets the configured direction. Throws DATA_DIR if the
  * switchover record is corrupt.
  */
 export async function inCurrentDirection(config: Config): Promise<Config> {
   try {
-    return await withStoredDirection(config);
+    if (config.mode === 'replica' || !canReverse(config)) return await withStoredDirection(config);
+    const isReversed = isStoredReversed(config, await config.dataDir.direction.read());
+    return await withStoredDirection(isReversed ? reverseConfig(config) : config);
   } catch (error) {
     if (!(error instanceof SyncerError && NO_ACCESS.has(systemCode(error.cause) ?? '')))
       throw error;
@@ -23,4 +26,9 @@ export async function inCurrentDirection(config: Config): Promise<Config> {
     }
     return config;
   }
+}
+
+/** For a command that must get replica mode's options as they were given. */
+export async function inMirrorDirection(config: Config): Promise<Config> {
+  return config.mode === 'mirror' ? await inCurrentDirection(config) : config;
 }

@@ -84,15 +84,18 @@ async function requireSameSource(
 async function requireSameDestination(
   config: Config,
   url: string,
-  { source, destination, switchover }: Status,
+  { source, destination, switchover, direction }: Status,
   logger: Logger,
 ): Promise<void> {
   if (config.destEndpoints.length === 0 || destination.cluster_id === undefined) return;
   const expectedId = await fetchDestinationId(config, logger);
   if (expectedId === undefined || expectedId === destination.cluster_id) return;
-  // The options keep describing the original direction after a switchover.
-  const mayBeSwapped = switchover?.reversed === true || activeSwitchover(switchover) !== undefined;
-  if (mayBeSwapped && expectedId === source.cluster_id) return;
+  // The options keep describing the original direction after a switchover or a failback.
+  const mayBeSwapped =
+    direction !== undefined ||
+    switchover?.reversed === true ||
+    activeSwitchover(switchover) !== undefined;
+  if (mayBeSwapped && [source.cluster_id, direction?.source].includes(expectedId)) return;
   const { cluster_id, endpoint } = destination;
   const actual = `replicates cluster ${source.cluster_id} to cluster ${cluster_id} (${endpoint})`;
   const text = `the etcd-syncer at ${url} ${actual}, but --dest-endpoints is cluster ${expectedId}`;

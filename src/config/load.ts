@@ -139,7 +139,7 @@ export function passwordVariable(side: Side, environment: NodeJS.ProcessEnv): st
  */
 export function loadLogin<S extends Side>(
   side: S,
-  config: Pick<Config, `${S}User` | `${S}PasswordFile`>,
+  config: Pick<Config, `${S}User` | `${S}PasswordFile` | 'hasSwappedLogins'>,
   environment: NodeJS.ProcessEnv,
 ): { readonly user: string | undefined; readonly password: string | undefined } {
   const given = config[`${side}User`];
@@ -149,13 +149,27 @@ export function loadLogin<S extends Side>(
   if (colon >= 0) {
     return { user: given.slice(0, colon), password: given.slice(colon + 1) };
   }
-  const variable = environmentName(`${side}-password`);
+  const flag = (side === 'source') === !config.hasSwappedLogins ? 'source' : 'dest';
+  const variable = environmentName(`${flag}-password`);
   const password = loadPassword(variable, file, environment);
   if (password === undefined) {
-    const text = `--${side}-user has no password: use --${side}-password-file, or set ${variable}`;
+    const text = `--${flag}-user has no password: use --${flag}-password-file, or set ${variable}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   return { user: given, password };
+}
+
+/**
+ * In replica mode, both clusters have the same users, except from a promotion until a failback. So
+ * either may need --dest-user. Its password is not sent without TLS if the other's never is.
+ */
+export function otherLoginOf(
+  config: Config,
+  environment: NodeJS.ProcessEnv,
+): (() => ReturnType<typeof loadLogin>) | undefined {
+  const isEquallySecure = (config.destCacert === undefined) === (config.sourceCacert === undefined);
+  const applies = config.mode === 'replica' && config.destUser !== undefined && isEquallySecure;
+  return applies ? () => loadLogin('dest', config, environment) : undefined;
 }
 
 /** The certificate files for the client API of a cluster. */

@@ -63,6 +63,8 @@ export interface Config extends ValuesOf<typeof ROWS> {
    * adopts a cluster nor asks another instance for a virtual member.
    */
   readonly managesStandby: boolean;
+  /** True while a mirror's direction is reversed: each password is then in the other variable. */
+  readonly hasSwappedLogins?: boolean;
   /** The standby's client URLs while the direction is reversed, which are --source-endpoints. */
   readonly reversedEndpoints?: readonly string[];
   /** True if no option overrides the virtual members' URLs (virtual-urls.ts). */

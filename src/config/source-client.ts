@@ -4,7 +4,7 @@ import { ResponseCompression } from '../etcd/client/compression.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { Context } from './context.ts';
-import { loadLogin, tlsFilesOf } from './load.ts';
+import { loadLogin, otherLoginOf, tlsFilesOf } from './load.ts';
 
 /** The pause after a rejected login, since each attempt costs the source a bcrypt hash. */
 export const LOGIN_RETRY_MS = 30_000;
@@ -26,6 +26,7 @@ export async function openSourceClient(
     },
     tls: await TlsSource.open(tlsFilesOf('source', config), logger, options.onTlsError),
     ...login,
+    otherLogin: otherLoginOf(config, environment),
     ...(options.deadlineMs === undefined ? {} : { deadlineMs: options.deadlineMs }),
     usesHttp2: options.usesHttp2 === true,
     compression: options.usesHttp2

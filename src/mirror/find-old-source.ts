@@ -1,18 +1,17 @@
 import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { checkpointKey, readCheckpoint, tryDecodeCheckpoint } from '../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
 import { isActive } from '../checkpoint/upstream.ts';
 import type { Context } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { toNumber } from '../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { EtcdObserver } from '../old-source/etcd-observer.ts';
 import type { FindOldSource, Observation } from '../old-source/monitor.ts';
 import { unlessDenied } from '../old-source/probe.ts';
 import type { ModeContext } from '../server/mode.ts';
-import type { HaStatus } from '../server/status/ha-status.ts';
-import { FAILBACK_WRITER } from './failback/plan.ts';
+import { FAILBACK_WRITER, timeOf } from './failback/plan.ts';
 import type { IsAnswering } from './source/source.ts';
 
 /** Each probe leaves a line in the server's log. */
@@ -24,15 +23,12 @@ const ENSEMBLE_LIMITS =
 export function oldSourceOfMirror(
   context: ModeContext,
   isAnswering: IsAnswering,
-  ha: () => HaStatus | undefined,
+  isCurrent: () => boolean,
 ): FindOldSource {
-  const { config, promotions } = context;
-  const prefix = utf8ToByteString(config.checkpointPrefix);
-  const isCurrent = (): boolean =>
-    promotions.current?.phase === 'promoted' ||
-    (ha()?.promoted === true && ha()?.role !== 'writer');
   return async signal => {
     if (!isCurrent()) return undefined;
+    const { config, promotions } = context;
+    const prefix = utf8ToByteString(config.checkpointPrefix);
     if (config.source === 'zookeeper') {
       const observe = () => orAborted(observeEnsemble(context, isAnswering, signal), signal);
       return { isCurrent, observe, [Symbol.dispose]: () => undefined };
@@ -48,31 +44,38 @@ export function oldSourceOfMirror(
     if (checkpoint?.promoted === undefined) return undefined;
     const learnerId = checkpoint.learnerId ?? (await config.dataDir.identity.read())?.memberId;
     const reverseKey = fromByteString(checkpointKey(prefix, answeredBy));
-    return await EtcdObserver.open(context, {
-      clusterId,
-      promotionId: checkpoint.promoted.atMs,
-      commonRevision: checkpoint.revision,
-      isCurrent,
-      isStandby: client => hasReverseCheckpoint(client, reverseKey, checkpoint.revision),
-      // Until it is done, the promotion may be using the learner.
-      staleLearner: () =>
-        config.source === 'raft' && promotions.current?.status?.step === 'done'
-          ? learnerId
-          : undefined,
-    });
+    return await EtcdObserver.open(
+      { ...context },
+      {
+        clusterId,
+        promotionId: checkpoint.promoted.atMs,
+        commonRevision: checkpoint.revision,
+        isCurrent,
+        isStandby: client => hasReverseCheckpoint(client, reverseKey, checkpoint),
+        openPromoted: async () => {
+          const client = await openDestinationClient({ ...context, config });
+          return { client, [Symbol.dispose]: () => client.close() };
+        },
+        // Until it is done, the promotion may be using the learner.
+        staleLearner: () =>
+          config.source === 'raft' && promotions.current?.status?.step === 'done'
+            ? learnerId
+            : undefined,
+      },
+    );
   };
 }
 
-/** A checkpoint that had ended before the common revision is left over from an earlier failback. */
+/** A checkpoint that had ended before this promotion is left over from an earlier failback. */
 async function hasReverseCheckpoint(
   client: EtcdClient,
   key: Uint8Array,
-  commonRevision: number,
+  promotion: Checkpoint,
 ): Promise<boolean> {
   const [row] = (await unlessDenied(client.range({ key })))?.kvs ?? [];
   const checkpoint = row && tryDecodeCheckpoint(row.value ?? EMPTY_BYTES);
   if (checkpoint === undefined || checkpoint.writer === FAILBACK_WRITER) return false;
-  return isActive(checkpoint) || toNumber(row?.create_revision) > commonRevision;
+  return isActive(checkpoint) || timeOf(checkpoint) > timeOf(promotion);
 }
 
 /** ZooKeeper has no cluster ID to check, and no history that a client could read. */

@@ -1,6 +1,7 @@
 import type { Metrics } from '../base/metrics.ts';
 import { countEntriesBetween } from '../base/model/position.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
+import { secondsOf } from '../server/status/figures.ts';
 import type { Traffic } from '../server/status/history.ts';
 import { revisionVerdictOf } from './guards/revisions.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
@@ -23,7 +24,8 @@ export function pipelineStatus(pipeline: Pipeline): Omit<ModeStatus, 'phase'> {
   return {
     ...(progress === undefined ? {} : { bootstrap: progress }),
     ...(stall === undefined ? {} : { stall }),
-    source: status,
+    source: { ...status, caught_up_seconds: secondsOf(pipeline.msSinceCaughtUp) },
+    ...pipeline.audits.status,
     positions: {
       received,
       committed,

@@ -10,6 +10,7 @@ import { toId } from '../etcd/client/int64.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
 import type { OldSourceStatus } from '../server/status/old-source-status.ts';
 import { ChangeSaver } from './change-saver.ts';
+import { ClientWrites, type OpenPromoted } from './client-writes.ts';
 import { Journal, type JournalScope } from './journal.ts';
 import type { Observation, OldSourceObserver } from './monitor.ts';
 import { type Probe, probe } from './probe.ts';
@@ -26,6 +27,7 @@ export interface OldSource extends JournalScope {
   readonly isStandby: (client: EtcdClient) => Promise<boolean>;
   /** The learner to remove; undefined if there is none, or it must stay for now. */
   readonly staleLearner: () => bigint | undefined;
+  readonly openPromoted: OpenPromoted;
 }
 
 /** Probes an etcd cluster, saves its changes, and removes etcd-syncer's learner from it. */
@@ -34,6 +36,7 @@ export class EtcdObserver implements OldSourceObserver {
   readonly #source: OldSource;
   readonly #client: EtcdClient;
   readonly #saver: ChangeSaver;
+  readonly #promotedWrites: ClientWrites;
   readonly #probedKey: Uint8Array;
   #journal: Journal | undefined;
   #removalDueMs = 0;
@@ -45,6 +48,7 @@ export class EtcdObserver implements OldSourceObserver {
     this.#source = source;
     this.#client = client;
     this.#saver = new ChangeSaver(context, client);
+    this.#promotedWrites = new ClientWrites(context, source.openPromoted);
     this.#probedKey = keysUnder(required(prefix, 'a replicated prefix')).key;
   }
 
@@ -81,6 +85,7 @@ export class EtcdObserver implements OldSourceObserver {
   }
 
   [Symbol.dispose](): void {
+    this.#promotedWrites[Symbol.dispose]();
     this.#saver.reset();
     this.#client.close();
   }
@@ -139,6 +144,7 @@ export class EtcdObserver implements OldSourceObserver {
       state,
       reason,
       last_client_write_at: writtenMs === undefined ? undefined : new Date(writtenMs).toISOString(),
+      promoted_last_client_write_at: this.#promotedWrites.lastAt,
       saved: this.#journal?.saved,
       stale_learner: state === 'standby' ? undefined : this.#unremovedLearner,
     };

@@ -31,6 +31,7 @@ export class OldSourceMonitor {
   readonly #find: FindOldSource;
   #observer: OldSourceObserver | undefined;
   #status: OldSourceStatus | undefined;
+  #observedMs = 0;
   #logged = '';
 
   constructor(logger: Logger, find: FindOldSource) {
@@ -39,7 +40,9 @@ export class OldSourceMonitor {
   }
 
   get status(): OldSourceStatus | undefined {
-    return this.#observer?.isCurrent() === false ? undefined : this.#status;
+    if (this.#status === undefined || this.#observer?.isCurrent() === false) return undefined;
+    const seconds = Math.round(performance.now() - this.#observedMs) / 1_000;
+    return { ...this.#status, seconds };
   }
 
   /** Disposing of the result waits for any write to the data directory. */
@@ -74,6 +77,7 @@ export class OldSourceMonitor {
 
   #report(status: OldSourceStatus): void {
     this.#status = status;
+    this.#observedMs = performance.now();
     const problem = findOldSourceProblem(status, Date.now());
     const situation = `${status.state} ${problem?.state} ${status.save_error === undefined}`;
     if (situation === this.#logged) return;

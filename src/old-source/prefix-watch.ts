@@ -44,9 +44,13 @@ export class PrefixWatch implements Disposable {
     return this.#reached;
   }
 
-  async open(prefix: ByteString): Promise<void> {
+  async open(prefix: ByteString, { withPrevious = true } = {}): Promise<void> {
     // Only the previous value has the lease of a deleted key.
-    const request = { ...keysUnder(prefix), start_revision: this.#reached + 1, prev_kv: true };
+    const request = {
+      ...keysUnder(prefix),
+      start_revision: this.#reached + 1,
+      prev_kv: withPrevious,
+    };
     this.#stream = await this.#client.watchBytes(request, MAX_MESSAGE_BYTES, {
       onMessage: bytes => {
         try {

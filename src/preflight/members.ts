@@ -4,7 +4,7 @@ import { openStream } from '../base/http/client.ts';
 import type { Logger } from '../base/logger.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import type { SourceConfig } from '../config/options/source.ts';
-import { checkPatchLevel, isSupported } from '../etcd/client/supported-releases.ts';
+import { checkNewest, checkPatchLevel, isSupported } from '../etcd/client/supported-releases.ts';
 import { hasV2Keys, v2KeysSkippedError } from './v2-keys.ts';
 
 const MAX_BYTES = 4_096;
@@ -98,8 +98,11 @@ function versionFinding(side: string, responses: readonly VersionResponse[]): Fi
   const found = [...new Set(responses.map(({ version }) => version))].toSorted();
   const text = `${responses.length} reachable, version ${found.join(' and ')}`;
   const unsupported = found.filter(version => !isSupported(version));
-  if (unsupported.length === 0) return ok(`${side} members`, text);
-  return failed(`${side} members`, 'SOURCE_UNSUPPORTED_VERSION', text);
+  if (unsupported.length > 0) return failed(`${side} members`, 'SOURCE_UNSUPPORTED_VERSION', text);
+  const tooNew = checkNewest(found);
+  return tooNew
+    ? warning(`${side} members`, tooNew.code, tooNew.message)
+    : ok(`${side} members`, text);
 }
 
 /** Warns if an upgrade of the source would fail while the learner is a member. */

@@ -18,12 +18,14 @@ import { promotionRoutes } from './promotion/routes.ts';
 import { BlackHoleWatch } from './status/black-hole-watch.ts';
 import { buildStatus, withConfiguration } from './status/build-status.ts';
 import { CertificateWatch } from './status/certificate-watch.ts';
+import { conditionsOf } from './status/conditions.ts';
 import { etcdProbes } from './status/etcd-probes.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { watchNames } from './status/name-watch.ts';
 import { Recorder } from './status/recorder.ts';
 import type { Status } from './status/status.ts';
 import { VerdictTracker } from './status/verdict.ts';
+import { WorkspaceWatch } from './status/workspace-watch.ts';
 
 /*
  * The process shell: everything about a running etcd-syncer that does not depend on its mode. Read this file, then mode.ts.
@@ -38,6 +40,7 @@ export class Server<M extends Mode = Mode> {
   readonly #recorder: Recorder;
   readonly #certificates: CertificateWatch;
   readonly #blackHoles: BlackHoleWatch;
+  readonly #workspace: WorkspaceWatch;
   readonly #verdicts = new VerdictTracker();
   readonly #abort = new AbortController();
   readonly #startedMs = performance.now();
@@ -74,6 +77,7 @@ export class Server<M extends Mode = Mode> {
       ...((await this.mode.pathProbes?.()) ?? []),
     ];
     this.#blackHoles = new BlackHoleWatch({ status, probes, errors, logger });
+    this.#workspace = new WorkspaceWatch(config.dataDir.path);
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions),
@@ -106,6 +110,7 @@ export class Server<M extends Mode = Mode> {
       try {
         await using _ = await this.#http.listenOnAdminSocket(config.dataDir);
         await using _names = await this.#watchNames();
+        await using _workspace = this.#workspace.start();
         await using _history = history?.start();
         // A promotion ends a passive instance, through which `promote` may be following it.
         await this.mode.run().finally(() => this.#forwarder.idle(signal));
@@ -160,7 +165,10 @@ export class Server<M extends Mode = Mode> {
       ...(dns.length > 0 && { dns }),
       ...(history && { history }),
       ...(promotion && { promotion }),
+      workspace: this.#workspace.status,
     };
-    return { verdict: this.#verdicts.verdictOf(status, Date.now()), ...status };
+    const nowMs = Date.now();
+    const verdict = this.#verdicts.verdictOf(status, nowMs);
+    return { verdict, conditions: conditionsOf(status, nowMs), ...status };
   }
 }

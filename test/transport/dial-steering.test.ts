@@ -5,7 +5,7 @@ const [LINE, PUBLIC] = ['10.1.0.9:2390', '192.0.2.9:2390'];
 const dialing = (host: string) => ({ headers: { host } });
 
 function steeringAt(host: string) {
-  const steering = new DialSteering([`http://${LINE}`, `http://${PUBLIC}`]);
+  const steering = new DialSteering(() => [`http://${LINE}`, `http://${PUBLIC}`]);
   expect(steering.admits(dialing(host), 0)).toBe(true);
   return steering;
 }

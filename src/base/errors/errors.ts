@@ -47,6 +47,12 @@ export function systemCode(error: unknown): string | undefined {
   return typeof error.code === 'string' ? error.code : undefined;
 }
 
+/** True if a local write has failed for lack of space. LMDB reports only the system's text. */
+export function isDiskFull({ code, message }: SyncerError): boolean {
+  const isLocal = ['LOG_WRITE', 'STATE_WRITE', 'DATA_DIR', 'SNAPSHOT_WRITE'].includes(code);
+  return isLocal && /ENOSPC|EDQUOT|No space left on device/.test(message);
+}
+
 export function isAbort(error: unknown): error is Error & { name: 'AbortError' } {
   return error instanceof Error && error.name === 'AbortError';
 }

@@ -51,22 +51,22 @@ export const REPLICA_OPTIONS = {
   },
   standbyPeerTrustedCaFile: {
     ...file(
-      "CA bundle that verifies the standby's members on inbound and outbound peer connections (default: --peer-trusted-ca-file)",
+      "CA bundle that verifies the standby's members on inbound and outbound peer connections, in mirror mode after a failback (default: --peer-trusted-ca-file)",
     ),
     commands: COMMANDS_USING.standby,
-    appliesTo: ['replica'],
+    appliesTo: APPLIES.learner,
   },
   standbyPeerCertFile: {
     ...file(
       'certificate for inbound and outbound peer connections with the standby (default: --peer-cert-file)',
     ),
     commands: COMMANDS_USING.standby,
-    appliesTo: ['replica'],
+    appliesTo: APPLIES.learner,
   },
   standbyPeerKeyFile: {
     ...secretFile('private key for --standby-peer-cert-file'),
     commands: COMMANDS_USING.standby,
-    appliesTo: ['replica'],
+    appliesTo: APPLIES.learner,
   },
   switchoverListenPeerUrls: {
     schema: list(peerUrl),

@@ -39,6 +39,8 @@ export interface EtcdClientOptions {
   readonly sharesTls?: boolean;
   readonly user: string | undefined;
   readonly password: string | undefined;
+  /** Tried if the server rejects `user` and `password`. */
+  readonly otherLogin?: (() => Pick<EtcdClientOptions, 'user' | 'password'>) | undefined;
   /** Defaults to the destination. */
   readonly side?: ClientSide;
   /** Deadline for each call. Defaults to DEADLINE_MS. */
@@ -462,6 +464,12 @@ export class EtcdConnection {
     const { user, password } = this.#options;
     if (user === undefined) return Promise.resolve('');
     this.#authenticating ??= this.#authenticate(user, password ?? '')
+      .catch((error: unknown) => {
+        const isRejected = isEtcdError(error, 'authentication failed');
+        const other = isRejected ? this.#options.otherLogin?.() : undefined;
+        if (other?.user === undefined) throw error;
+        return this.#authenticate(other.user, other.password ?? '');
+      })
       .then(token => {
         this.#token = token;
         return token;

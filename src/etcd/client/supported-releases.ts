@@ -13,6 +13,21 @@ export function isSupported(version: string): boolean {
   return !UNSUPPORTED.test(version);
 }
 
+const NEWEST_KNOWN = '3.7';
+
+export function isNewerThanKnown(version: string): boolean {
+  const [major = 0, minor = 0] = version.split('.').map(Number);
+  return major > 3 || (major === 3 && minor > 7);
+}
+
+/** Returns a warning if a member runs a version whose writes may mean something else. */
+export function checkNewest(versions: readonly string[]): SyncerError | undefined {
+  const newer = versions.find(isNewerThanKnown);
+  if (newer === undefined) return undefined;
+  const text = `a member runs etcd ${newer}, and this etcd-syncer only knows versions up to ${NEWEST_KNOWN}`;
+  return new SyncerError('SOURCE_UNSUPPORTED_VERSION', text);
+}
+
 /**
  * Returns SOURCE_PATCH_FIRST ("install a later patch before upgrading to 3.6") if a member runs a
  * 3.5 release older than MEMBERSHIP_FIX_PATCH. Such a member may still store a promoted member as a

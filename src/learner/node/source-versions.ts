@@ -4,7 +4,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { compareVersions } from '../../base/model/versions.ts';
 import type { Context } from '../../config/context.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
-import { checkPatchLevel, isSupported } from '../../etcd/client/supported-releases.ts';
+import { checkNewest, checkPatchLevel, isSupported } from '../../etcd/client/supported-releases.ts';
 import type { KnownVersions, VersionEra } from '../../storage/data-dir/known-versions.ts';
 
 /** More upgrades than this are not expected while entries are waiting to be applied. */
@@ -129,8 +129,8 @@ export class SourceVersions {
     if (eras !== undefined) this.#adoptEras(eras);
     if (versions.length === 0) return;
     const isNew = orderOf(versions) !== orderOf(this.#known);
-    const patchWarning = isNew ? checkPatchLevel(versions) : undefined;
-    if (patchWarning !== undefined) onWarning?.(patchWarning);
+    const warning = isNew ? (checkNewest(versions) ?? checkPatchLevel(versions)) : undefined;
+    if (warning !== undefined) onWarning?.(warning);
     const startsNewEra = isNew && eras === undefined;
     if (startsNewEra && this.#known.length > 0) this.#eras = withEra(this.#eras, this.#known);
     this.#known = versions;

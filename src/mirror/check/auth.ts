@@ -3,21 +3,11 @@ import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { AuthState, Permission, Role, User } from '../../base/model/changes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readAuth } from '../../etcd/client/read-auth.ts';
-import { foreignAuth } from '../writer/ownership.ts';
+import type { AuthRules } from '../writer/ownership.ts';
 import type { RetryBudget } from './retry-budget.ts';
 import type { Difference } from './types.ts';
 
 const TYPES = ['read', 'write', 'readwrite'];
-
-interface AuthRules {
-  /** The user that etcd-syncer writes as. It may exist, and have roles, at the destination only. */
-  readonly ownUser: string | undefined;
-  /**
-   * --dest-keep-users: users managed at the destination, even if the source has users of the same
-   * name.
-   */
-  readonly keptUsers: readonly string[];
-}
 
 /**
  * Lists how the source's users, their roles and the roles' permissions differ at the destination.
@@ -47,26 +37,6 @@ export function authDifferences(
     else if (role.name !== ROOT) found.push(...permissionDifferences(role, replicated));
   }
   return found;
-}
-
-/**
- * Returns the users and roles that exist only at the destination, which an operator may want to
- * remove. Excludes those that the destination needs: root, etcd-syncer's user, the kept users, and
- * all their roles.
- */
-export function removableAuth(
-  source: AuthState,
-  destination: AuthState,
-  { ownUser, keptUsers }: AuthRules,
-): ReturnType<typeof foreignAuth> {
-  const needed = ownUser === undefined ? keptUsers : [ownUser, ...keptUsers];
-  const users = new Set([ROOT, ...needed.map(utf8ToByteString)]);
-  const roles = new Set([...users].flatMap(name => destination.users.get(name)?.roles ?? []));
-  const foreign = foreignAuth(destination, source);
-  return {
-    users: foreign.users.filter(name => !users.has(name)),
-    roles: foreign.roles.filter(name => name !== ROOT && !roles.has(name)),
-  };
 }
 
 /** Reads the users and roles of one cluster, with retries. */

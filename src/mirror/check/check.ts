@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
@@ -14,11 +15,12 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { type ResponseHeader, readHeader } from '../../etcd/client/header.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
-import { type Ownership, ownershipOf } from '../writer/ownership.ts';
+import { type Ownership, ownershipOf, removableAuth } from '../writer/ownership.ts';
+import { AuthScope } from '../writer/planner/auth-scope.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
 import { keepsForeign, type OnNonempty } from '../writer/seeding/on-nonempty.ts';
-import { authDifferences, readAuthWithRetry, removableAuth } from './auth.ts';
+import { authDifferences, readAuthWithRetry } from './auth.ts';
 import { KeyCheck, type KeyCheckResumePoint } from './key-check.ts';
 import { LiveSource } from './key-source.ts';
 import { compareLeases } from './leases.ts';
@@ -130,6 +132,7 @@ export class Check {
    * raft indexes.
    */
   #isWatchSource = false;
+  #followsFailback = false;
   #keyCheck: KeyCheck | undefined;
   /**
    * The resume point after the last key. A resumed check compares leases, users and roles again.
@@ -226,6 +229,7 @@ export class Check {
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
     }
     const isWatched = found?.source === 'watch';
+    this.#followsFailback = found?.followsFailback === true;
     const pairs = new AlignedPairs({
       destination,
       checkpointKey: key,
@@ -375,7 +379,9 @@ export class Check {
     const rules = { ownUser: destination.user, keptUsers };
     await this.#recordPersistentDifferences(pairs, async () => {
       const atDestination = await readAuthWithRetry(destination, this.#retryBudget);
-      const wanted = renamedAuth(await readAuthWithRetry(source, this.#retryBudget), filter);
+      const atSource = renamedAuth(await readAuthWithRetry(source, this.#retryBudget), filter);
+      const scope = new AuthScope(filter, this.#followsFailback);
+      const wanted = scope.target(atDestination, atSource, NEW_AUTH_STATE);
       const foreign = removableAuth(wanted, atDestination, rules);
       this.#nonKeyResults = {
         ...this.#nonKeyResults,

@@ -1,9 +1,13 @@
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { collectFindings, type Finding } from '../../base/errors/finding.ts';
-import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
+import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { findLoop } from '../../checkpoint/upstream.ts';
 import { requireListenerCertificates, requireMirrorOptions } from '../../config/required.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { keyPages } from '../../etcd/paging/key-pages.ts';
 import { checkDisk, checkSaveSpace } from '../../preflight/host.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import {
@@ -61,28 +65,30 @@ export async function checkNewSource(
   });
 }
 
-/** Describes what the reverse direction does to the old source's own users and roles. */
-export async function authWarnings({ old, promoted, reverse }: Pair): Promise<readonly string[]> {
-  const { auth, destKeepUsers } = reverse.config;
-  if (auth === 'skip') return [];
-  const oldUsers = await old.client.userNames();
-  const users = namesOnlyIn(oldUsers, await promoted.client.userNames());
-  const roles = namesOnlyIn(await old.client.roleNames(), await promoted.client.roleNames());
-  // Replication left this user alone, so the two clusters may have different passwords for it.
-  const { user } = promoted.client;
-  const isOverwritten =
-    user !== undefined &&
-    oldUsers.includes(utf8ToByteString(user)) &&
-    ![old.client.user, ...destKeepUsers].includes(user);
-  return [
-    users !== '' && `users that only the old source has are kept, and can still log in: ${users}`,
-    roles !== '' && `roles that only the old source has are kept: ${roles}`,
-    isOverwritten &&
-      `the promoted cluster's user ${user} replaces the old source's, unless you add it to --dest-keep-users`,
-  ].filter(text => text !== false);
-}
-
-function namesOnlyIn(names: readonly ByteString[], others: readonly ByteString[]): string {
-  const known = new Set(others);
-  return Buffer.from(names.filter(name => !known.has(name)).join(', '), 'latin1').toString('utf8');
+/**
+ * Returns a blocker for each other pair that still replicates the old source to the promoted cluster.
+ * Its --checkpoint-prefix may be any, so all key names are searched.
+ */
+export async function checkLoops({ old, promoted }: Pair): Promise<readonly string[]> {
+  const { client } = promoted;
+  const blockers: string[] = [];
+  const pages = keyPages({
+    prefixes: ['' as ByteString],
+    after: '' as ByteString,
+    keysOnly: true,
+    range: request => client.range(request),
+    retry: attempt => tryEachEndpoint(client.endpoints, attempt),
+    nameOf: key => (key.endsWith(old.clusterId.toString(16)) ? key : undefined),
+  });
+  for await (const page of pages) {
+    for (const [key] of page) {
+      const value = (await client.range({ key: fromByteString(key) })).kvs?.[0]?.value;
+      const checkpoint = tryDecodeCheckpoint(value ?? EMPTY_BYTES);
+      if (checkpoint === undefined || findLoop([checkpoint], old.clusterId) === undefined) continue;
+      blockers.push(
+        `another pair replicates the old source to the promoted cluster (checkpoint ${JSON.stringify(key)}), and the two would form a loop: promote that pair too. If it no longer runs, delete its checkpoint`,
+      );
+    }
+  }
+  return blockers;
 }

@@ -8,6 +8,7 @@ import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoin
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { saveOldSource } from '../../old-source/save.ts';
@@ -15,12 +16,15 @@ import type { SavedData } from '../../server/status/switchover-status.ts';
 import { learnerRecordKey } from '../ha/leader-key.ts';
 import type { SourcePreflight } from '../source/source.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
-import { authWarnings, checkNewSource, checkOldSource, checkRoot } from './checks.ts';
-import { findLearners, removeStaleLearners } from './learners.ts';
+import { replacedKey } from './abort.ts';
+import { authWarnings } from './auth-plan.ts';
+import { checkLoops, checkNewSource, checkOldSource, checkRoot } from './checks.ts';
+import { type EndedDirection, findLearners, removeOwnLearners } from './learners.ts';
 import type { Pair } from './pair.ts';
 import {
   checkpointBetween,
   checkpointWarnings,
+  FAILBACK_WRITER,
   findRefusal,
   findReversal,
   reverseCheckpoint,
@@ -55,15 +59,17 @@ export async function planFailback(
 ): Promise<MirrorFailbackPlan> {
   const plan = describePair(pair, options);
   const reversal = findReversal(pair);
-  const refusal = findRefusal(pair, pair.forward.config);
+  const refusal = findRefusal(pair, pair.forward.config, pair.reverse.config);
   if (refusal !== undefined) return { ...plan, blockers: [refusal] };
   if (reversal && (await unsavedWrites(pair, reversal.savedRevision).find()) === undefined)
     return { ...plan, already_prepared: true };
   const blockers = await checkRoot(pair);
   if (blockers.length > 0) return { ...plan, blockers };
+  const loops = await checkLoops(pair);
+  if (loops.length > 0) return { ...plan, blockers: loops };
   // Throws if the checkpoint to be replaced is unreadable, as after a manual promotion.
   await readCheckpoint(pair.old.client, reverseKeys(pair).checkpoint);
-  const { stale, others } = await findLearners(pair);
+  const { stale, others } = await findLearners(pair.forward.config, endedDirection(pair));
   const findings = [
     ...(await checkOldSource(pair)),
     // After an earlier failback, the reverse direction may already occupy the learner slot.
@@ -98,7 +104,7 @@ export async function prepareOldSource(
   const saved = await save(pair, plan.common_revision ?? 0, signal);
   await unsavedWrites(pair, saved.revision).refuse();
   signal.throwIfAborted();
-  await removeStaleLearners(pair);
+  await removeOwnLearners(pair.forward.config, endedDirection(pair));
   await permitOverwrite(pair, saved.revision);
   return saved;
 }
@@ -138,13 +144,35 @@ async function permitOverwrite(pair: Pair, savedRevision: number): Promise<void>
   const txn = new Writer(1024);
   writeVersionCompare(txn, keys.checkpoint, version);
   writePutOp(txn, keys.checkpoint, encodeCheckpoint(next), 0n);
-  // After an earlier failback, this record is the reverse direction's own.
-  if (findReversal(pair) === undefined) writeDeleteOp(txn, keys.learnerRecord, '' as ByteString);
+  // After an earlier failback, these records are the reverse direction's own.
+  if (findReversal(pair) === undefined) {
+    const replaced = replacedKey(keys.checkpoint);
+    writeDeleteOp(txn, keys.learnerRecord, '' as ByteString);
+    if (checkpoint === undefined) writeDeleteOp(txn, replaced, '' as ByteString);
+    else writePutOp(txn, replaced, encodeCheckpoint(checkpoint), 0n);
+  }
   const isAsPlanned =
     answeredBy === old.clusterId && isDeepStrictEqual(checkpoint, checkpointBetween(promoted, old));
   if (isAsPlanned && (await old.client.txn(txn.finish())).succeeded) return;
   const text = `another etcd-syncer has changed the old source's checkpoint since the plan was made: see \`etcd-syncer failback --dry-run\``;
   throw new SyncerError('FAILBACK_FAILED', text);
+}
+
+function endedDirection({ old, promoted }: Pair): EndedDirection {
+  const { learnerId } = checkpointBetween(old, promoted) ?? {};
+  return { source: old.client, sourceId: old.clusterId, destination: promoted.client, learnerId };
+}
+
+/** Returns how far the reverse direction has got. */
+export async function readProgress(
+  pair: Pair,
+): Promise<'waiting' | 'seeding' | 'done' | 'aborted'> {
+  const { client } = pair.old;
+  const read = () => readCheckpoint(client, reverseKeys(pair).checkpoint);
+  const { checkpoint } = await tryEachEndpoint(client.endpoints, read);
+  if (checkpoint === undefined || checkpoint.promoted !== undefined) return 'aborted';
+  if (checkpoint.writer === FAILBACK_WRITER) return 'waiting';
+  return checkpoint.savedRevision === undefined ? 'done' : 'seeding';
 }
 
 function describePair(pair: Pair, { commonRevision }: FailbackOptions): MirrorFailbackPlan {

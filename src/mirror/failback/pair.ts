@@ -4,8 +4,8 @@ import { openDestinationClient } from '../../config/destination-client.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import { findReversal } from './plan.ts';
-import { reverseContext } from './reverse-options.ts';
+import { checkpointBetween, findReversal, hasReplaced } from './plan.ts';
+import { reverseConfig } from './reverse-options.ts';
 
 interface Cluster extends ClusterCheckpoints {
   readonly client: EtcdClient;
@@ -22,19 +22,19 @@ export interface Pair {
   readonly hasReverseOptions: boolean;
 }
 
-/**
- * Connects to both clusters. The old source is --source-endpoints, unless an earlier failback waits
- * to overwrite the destination: the operator has then installed the reverse configuration already.
- */
+/** Connects to both clusters. Their checkpoints tell which is the old source, in either order of the options. */
 export async function withPair<T>(context: Context, work: (pair: Pair) => Promise<T>): Promise<T> {
   using sourceClient = await openSourceClient(context);
   using destinationClient = await openDestinationClient(context);
   const source = await readCluster(sourceClient, context);
   const destination = await readCluster(destinationClient, context);
-  const opposite = reverseContext(context);
+  const opposite = { ...context, config: reverseConfig(context.config) };
   const asGiven = { old: source, promoted: destination, forward: context, reverse: opposite };
   const swapped = { old: destination, promoted: source, forward: opposite, reverse: context };
-  const hasReverseOptions = findReversal(swapped)?.savedRevision !== undefined;
+  const wasPromotedLast =
+    hasReplaced({ source: destination, destination: source }) &&
+    checkpointBetween(destination, source)?.promoted !== undefined;
+  const hasReverseOptions = wasPromotedLast || findReversal(swapped)?.savedRevision !== undefined;
   return await work({ ...(hasReverseOptions ? swapped : asGiven), hasReverseOptions });
 }
 

@@ -5,13 +5,25 @@ import { isActive } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { fullComparisonMark, isWholeCopy } from '../writer/validate-checkpoint.ts';
-import { reverseOptions } from './reverse-options.ts';
 
 /* Decides from the checkpoints of both clusters whether the old source may be overwritten. Pure. */
 
 export interface Clusters {
   readonly old: ClusterCheckpoints;
   readonly promoted: ClusterCheckpoints;
+}
+
+export interface Sides {
+  readonly source: ClusterCheckpoints;
+  readonly destination: ClusterCheckpoints;
+}
+
+/** True if a failback has put this direction in place of the opposite one, and none has undone that. */
+export function hasReplaced({ source, destination }: Sides): boolean {
+  const own = checkpointBetween(source, destination);
+  const ended = checkpointBetween(destination, source);
+  const isLater = (own?.history ?? 0) > timeOf(ended);
+  return ended?.promoted !== undefined && own?.successor === undefined && isLater;
 }
 
 /** Returns the checkpoint of replication from `source` to `destination`. */
@@ -34,9 +46,16 @@ export function findReversal({ old, promoted }: Clusters): Checkpoint | undefine
  * Returns why these clusters are not a former primary and its successor, if they are not.
  *
  * @param config of the direction that the promotion ended
+ * @param reverse of the opposite one
  */
-export function findRefusal({ old, promoted }: Clusters, config: Config): string | undefined {
+export function findRefusal(
+  { old, promoted }: Clusters,
+  config: Config,
+  reverse: Config,
+): string | undefined {
   const [oldName, newName] = [old, promoted].map(nameOf);
+  if (old.clusterId === promoted.clusterId)
+    return `--source-endpoints and --dest-endpoints both reach ${newName}: if the clients' address has moved there, name the old source's own members instead`;
   const record = checkpointBetween(old, promoted);
   const filter = filterHash(keyFilterOf(config));
   const isPrimary = old.checkpoints.some(
@@ -53,7 +72,7 @@ export function findRefusal({ old, promoted }: Clusters, config: Config): string
     return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. After a manual promotion, or if the old source was rebuilt, see "The old source cannot fail back" in docs/last-resorts.md`;
   if (record.promoted.openMs === undefined)
     return `the promotion of ${newName} was interrupted: run \`etcd-syncer promote\` again to finish it`;
-  if (!hasSameFilter({ old, promoted }, config))
+  if (!hasSameFilter({ old, promoted }, config, reverse))
     return `${newName} was replicated with another --prefix, --exclude-prefix or --dest-prefix: use the same values, or keys that it never received would be deleted`;
   if (record.skipsAuth === true && config.auth !== 'skip')
     return `users and roles were not replicated to ${newName}: add --auth=skip`;
@@ -61,10 +80,10 @@ export function findRefusal({ old, promoted }: Clusters, config: Config): string
 }
 
 /** Reversing drops exclusions that match no key, so an earlier failback's filter takes precedence. */
-function hasSameFilter(clusters: Clusters, config: Config): boolean {
+function hasSameFilter(clusters: Clusters, config: Config, reverse: Config): boolean {
   const reversal = findReversal(clusters);
   const { filter } = reversal ?? checkpointBetween(clusters.old, clusters.promoted) ?? {};
-  const options = reversal ? { ...config, ...reverseOptions(config) } : config;
+  const options = reversal ? reverse : config;
   return filter === undefined || filter === filterHash(keyFilterOf(options));
 }
 
@@ -72,7 +91,7 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
   const record = checkpointBetween(old, promoted);
   return [
     record?.promoted?.areLeasesSettled === false &&
-      'the promotion has not finished revoking unused leases: if etcd-syncer is restarted now, they expire only after --lease-ttl-floor',
+      'the promotion has not finished revoking unused leases: after a failback now, they expire only after --lease-ttl-floor',
     !isWholeCopy(record) &&
       'the standby was promoted with incomplete data: keys that it never received are deleted at the old source, and remain only in the saved snapshot',
     record?.keepsForeign === true &&
@@ -118,7 +137,7 @@ export function reverseCheckpoint(
  * Orders the checkpoints of a pair. A failback's history exceeds all earlier times, and the next
  * promotion keeps that history, so the order is right even if the hosts' clocks are not.
  */
-function timeOf(checkpoint: Checkpoint | undefined): number {
+export function timeOf(checkpoint: Checkpoint | undefined): number {
   return Math.max(checkpoint?.history ?? 0, checkpoint?.promoted?.atMs ?? 0);
 }
 

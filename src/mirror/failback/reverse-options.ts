@@ -1,6 +1,8 @@
+import { isDeepStrictEqual } from 'node:util';
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Context } from '../../config/context.ts';
+import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
+import type { StoredDirection } from '../../storage/data-dir/stored-direction.ts';
 
 /** Returns the options whose values depend on the direction, for the opposite one. */
 export function reverseOptions(config: Config) {
@@ -23,19 +25,42 @@ export function reverseOptions(config: Config) {
     join: config.source === 'raft',
     // The checkpoint permits the one overwrite that is needed.
     onNonempty: 'refuse',
+    ...reversePeerFiles(config),
     ...reversePrefixes(config),
   } satisfies Partial<Config>;
 }
 
-export function reverseContext({ config, environment, logger }: Context): Context {
+/** A cluster keeps its certificates and its login, whichever role it has. */
+export function reverseConfig(config: Config): Config {
+  return { ...config, ...reverseOptions(config), hasSwappedLogins: !config.hasSwappedLogins };
+}
+
+/** Nothing can be replicated to ZooKeeper, or to a source without client endpoints. */
+export function canReverse({ source, sourceEndpoints }: Config): boolean {
+  return source !== 'zookeeper' && sourceEndpoints.length > 0;
+}
+
+/** True if the options name the stored direction's clusters in the opposite order. */
+export function isStoredReversed(config: Config, stored: StoredDirection | undefined): boolean {
+  const overlap = (some: readonly string[], others: readonly string[] = []): boolean =>
+    some.some(endpoint => others.includes(endpoint));
+  return (
+    overlap(config.destEndpoints, stored?.sourceEndpoints) &&
+    overlap(config.sourceEndpoints, stored?.destEndpoints)
+  );
+}
+
+/** Without --standby-peer-*, one set of files serves the members of both clusters. */
+function reversePeerFiles(config: Config): Partial<Config> {
+  const [own, other] = [peerFilesOf(config), standbyFilesOf(config)];
+  if (isDeepStrictEqual(own, other)) return {};
   return {
-    config: { ...config, ...reverseOptions(config) },
-    environment: {
-      ...environment,
-      ETCD_SYNCER_SOURCE_PASSWORD: environment.ETCD_SYNCER_DEST_PASSWORD,
-      ETCD_SYNCER_DEST_PASSWORD: environment.ETCD_SYNCER_SOURCE_PASSWORD,
-    },
-    logger,
+    peerTrustedCaFile: other.ca,
+    peerCertFile: other.cert,
+    peerKeyFile: other.key,
+    standbyPeerTrustedCaFile: own.ca,
+    standbyPeerCertFile: own.cert,
+    standbyPeerKeyFile: own.key,
   };
 }
 

@@ -11,12 +11,7 @@ import type { Config } from '../../config/options.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
-import {
-  blockerAt,
-  type HaStatus,
-  type Role,
-  type TakeoverBlocker,
-} from '../../server/status/ha-status.ts';
+import { blockerAt, type HaStatus, type TakeoverBlocker } from '../../server/status/ha-status.ts';
 import { refusePromoted, validateHistory } from '../writer/validate-checkpoint.ts';
 import type { Follower } from './follower.ts';
 import {
@@ -118,13 +113,14 @@ export interface ContenderOptions<Data> extends PassiveRole<Data> {
    * diverged history.
    */
   readonly isPromotionWaiting: () => boolean;
-  /** Called after each poll that finds another instance active. */
-  readonly onPassive?: () => void;
   /**
    * Runs in the background while the election is halted. Its signal is aborted when the halt ends.
    */
   readonly whileHalted?: (follower: Follower<Data>, signal: AbortSignal) => Promise<void>;
 }
+
+/** `other-active` follows each poll that finds another instance active. */
+export type ElectionEvent = 'other-active' | 'halted' | 'resumed';
 
 /** A period in which this instance is the active one. */
 export interface ContenderPeriod<Data> {
@@ -136,10 +132,7 @@ export interface ContenderPeriod<Data> {
    * one steps down because it has lost contact with the source.
    */
   readonly signal: AbortSignal;
-  /**
-   * Ends the period early, from inside the callback of `Contender.run`. The callback must not write
-   * to the destination afterwards.
-   */
+  /** Ends the period. Nothing may be written to the destination afterwards. */
   readonly resign: () => Promise<void>;
   /**
    * Announces a planned delay before the learner is added. Until then, a silent source is no reason
@@ -156,6 +149,7 @@ interface PeriodState {
    */
   learnerDueMs: number;
   readonly lost: AbortController;
+  readonly leadership: Leadership;
 }
 
 /**
@@ -172,7 +166,7 @@ export class Contender<Data> {
    * learner.
    */
   readonly recordKey: ByteString;
-  #role: Role = 'candidate';
+  #notify: (event: ElectionEvent) => void = () => undefined;
   #leader: Leader | undefined;
   #follower: Follower<Data> | undefined;
   readonly #stepDownRequester: StepDownRequester;
@@ -198,24 +192,21 @@ export class Contender<Data> {
     this.recordKey = learnerRecordKey(prefix, clusterId);
     this.self = {
       id: instanceId,
-      name: config.instanceName ?? hostname(),
+      name: instanceNameOf(config),
       url: instanceUrl(config),
     };
   }
 
-  get role(): Role {
-    return this.#role;
-  }
-
-  get clusters(): ClusterIds {
+  get clusters(): ClusterIds & { readonly source: bigint } {
     return { source: this.#options.clusterId, destination: this.#options.client.clusterId };
   }
 
   get status(): HaStatus {
-    const writer = this.#role === 'writer' ? this.self : this.#leader;
+    const writer = this.#period === undefined ? this.#leader : this.self;
+    const passiveRole = writer === undefined ? 'candidate' : 'standby';
     const blocker = this.#blocker;
     return {
-      role: this.#role,
+      role: this.#period === undefined ? passiveRole : 'writer',
       replica: this.self.name,
       ...(writer === undefined ? {} : { writer: { name: writer.name, url: writer.url } }),
       takeovers: this.#takeovers,
@@ -267,58 +258,55 @@ export class Contender<Data> {
     if (waitMs > 0) return { stands_back: false, retry_ms: Math.ceil(waitMs) };
     const text =
       'this instance has lost contact with the source, and another instance can reach it';
+    this.#hasSteppedDown = true;
     period.lost.abort(new SyncerError('SOURCE_UNHEARD', text, { silent_ms: silentMs }));
     return { stands_back: true };
   }
 
-  /**
-   * Calls `write` for each period that this instance wins, and resolves when `write` returns after
-   * a stop request. If `write` fails because another instance took over or this one stepped down,
-   * the instance becomes passive again. Any other error from `write`, and any permanent destination
-   * error, is thrown.
-   */
-  async run(write: (period: ContenderPeriod<Data>) => Promise<void>): Promise<void> {
-    const { errors, logger } = this.#options;
-    for (;;) {
-      const follower = await this.#options.openFollower();
-      this.#follower = follower;
-      const leadership = await this.#awaitElection(follower);
-      const lost = new AbortController();
-      leadership.start(successor => lost.abort(fencedBy(successor)));
-      const period: PeriodState = { learnerDueMs: performance.now(), lost };
-      this.#period = period;
-      this.#hasSteppedDown = false;
-      this.#role = 'writer';
-      this.#takeovers += 1;
-      logger.info(
-        { ...this.self, warm: this.#wasCaughtUp(follower) },
-        'elected: this instance is now active',
-      );
-      try {
-        const data = await follower.stop();
-        this.#follower = undefined;
-        const resign = () => this.#resign(leadership);
-        const learnerDueIn = (delayMs: number): void => {
-          period.learnerDueMs = performance.now() + delayMs;
-        };
-        await write({ leadership, data, signal: lost.signal, resign, learnerDueIn });
-        return;
-      } catch (error) {
-        if (!(await this.#isDeposed(error, leadership))) throw error;
-        const failure = toSyncerError(error);
-        this.#hasSteppedDown = failure.code === 'SOURCE_UNHEARD';
-        errors.report(failure);
-      } finally {
-        await this.#resign(leadership);
-      }
-      logger.warn('this instance is passive again');
+  /** Stays passive until this instance is elected. Rejects on a permanent error, or an abort. */
+  async elect(notify: (event: ElectionEvent) => void): Promise<ContenderPeriod<Data>> {
+    const { logger } = this.#options;
+    if (this.#takeovers > 0) logger.warn('this instance is passive again');
+    this.#notify = notify;
+    const follower = await this.#options.openFollower();
+    this.#follower = follower;
+    const leadership = await this.#awaitElection(follower);
+    const lost = new AbortController();
+    leadership.start(successor => lost.abort(fencedBy(successor)));
+    const period: PeriodState = { learnerDueMs: performance.now(), lost, leadership };
+    this.#period = period;
+    this.#hasSteppedDown = false;
+    this.#takeovers += 1;
+    const warm = this.#wasCaughtUp(follower);
+    logger.info({ ...this.self, warm }, 'elected: this instance is now active');
+    const resign = async (): Promise<void> => {
+      if (this.#period === period) this.#period = undefined;
+      await leadership.resign();
+    };
+    const learnerDueIn = (delayMs: number): void => {
+      period.learnerDueMs = performance.now() + delayMs;
+    };
+    try {
+      const data = await follower.stop();
+      this.#follower = undefined;
+      return { leadership, data, signal: lost.signal, resign, learnerDueIn };
+    } catch (error) {
+      await resign();
+      throw error;
     }
   }
 
-  async #resign(leadership: Leadership): Promise<void> {
-    this.#period = undefined;
-    this.#role = 'candidate';
-    await leadership.resign();
+  /**
+   * Returns true if writing failed because another instance took over, or because this one stepped
+   * down. SEAT_REMOVED (the learner was removed from the source) counts too if the leadership is
+   * gone, because a new active instance may remove its predecessor's learner.
+   */
+  async isDeposedBy({ code }: SyncerError): Promise<boolean> {
+    if (code === 'DEST_FENCED' || code === 'SOURCE_UNHEARD') return true;
+    const leadership = this.#period?.leadership;
+    if (code !== 'SEAT_REMOVED' || leadership === undefined) return false;
+    // It rejects only when the process is stopping, which needs no successor.
+    return !(await leadership.settled(this.#options.signal).catch(() => true));
   }
 
   /**
@@ -382,7 +370,7 @@ export class Contender<Data> {
         } else {
           vacantSinceMs = undefined;
           this.#followLeader(leader, follower);
-          this.#options.onPassive?.();
+          this.#notify('other-active');
         }
       } catch (error) {
         const failure = toSyncerError(error);
@@ -414,6 +402,7 @@ export class Contender<Data> {
       );
     }
     this.#haltReason = error;
+    this.#notify('halted');
   }
 
   /**
@@ -442,6 +431,7 @@ export class Contender<Data> {
     if (checkpoint === undefined) return undefined;
     if (!finishesPromotion()) refusePromoted(checkpoint);
     validateHistory(checkpoint, { history: follower.history, isGone: isPromotionWaiting() });
+    if (this.#haltReason !== undefined) this.#notify('resumed');
     this.#haltReason = undefined;
     this.#haltEnded?.abort();
     if (checkpoint.seeding === undefined) await follower.dropFormerHistory();
@@ -470,7 +460,6 @@ export class Contender<Data> {
         );
     }
     this.#leader = leader;
-    this.#role = leader === undefined ? 'candidate' : 'standby';
   }
 
   #followLeader({ url, destination }: Leader, follower: Follower<Data>): void {
@@ -478,16 +467,8 @@ export class Contender<Data> {
     this.#hasSteppedDown = false;
     this.#stepDownRequester.consider(follower.suspectsActive ? url : undefined);
   }
+}
 
-  /**
-   * Returns true if writing failed because another instance took over, or because this one stepped
-   * down. SEAT_REMOVED (the learner was removed from the source) counts too if the leadership is
-   * gone, because a new active instance may remove its predecessor's learner.
-   */
-  async #isDeposed(error: unknown, leadership: Leadership): Promise<boolean> {
-    const { signal } = this.#options;
-    if (signal.aborted || !(error instanceof SyncerError)) return false;
-    if (error.code === 'DEST_FENCED' || error.code === 'SOURCE_UNHEARD') return true;
-    return error.code === 'SEAT_REMOVED' && !(await leadership.settled(signal));
-  }
+export function instanceNameOf({ instanceName }: Pick<Config, 'instanceName'>): string {
+  return instanceName ?? hostname();
 }

@@ -22,7 +22,7 @@ export interface Destination
 
 type DestinationEvents = Pick<
   WriterOptions,
-  'onConfirmed' | 'onBatch' | 'onRetry' | 'onRecovered' | 'fence'
+  'onConfirmed' | 'onBatch' | 'onRetry' | 'onRecovered' | 'onRevision' | 'fence'
 > & {
   /** Called with errors that do not stop replication. */
   readonly onError?: (error: SyncerError) => void;

@@ -14,6 +14,7 @@ import type { Phase, Progress } from '../../server/status/phase.ts';
 import type { Stall, StallSample } from '../../server/status/stall.ts';
 import { StallMonitor } from '../../server/status/stall-monitor.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
+import { Audits } from '../audit/audits.ts';
 import { requireWritable } from '../guards/destination-health.ts';
 import { holdLeases } from '../guards/lease-hold.ts';
 import { logLowRevision } from '../guards/revisions.ts';
@@ -76,6 +77,7 @@ export class Pipeline {
   readonly storage: LocalState;
   readonly destination: Destination;
   readonly source: SourceStream;
+  readonly audits: Audits;
   readonly lag = new LagClock();
   readonly outcomes = new OutcomeCounts();
   /**
@@ -160,8 +162,10 @@ export class Pipeline {
         this.#isBlocked = false;
       },
       onError: error => errors.record(error),
+      onRevision: revision => this.audits.noteOwn(revision),
       fence: options.fence,
     });
+    this.audits = new Audits(context, this);
     this.#install = new SnapshotInstall({
       pending: storage.snapshots,
       state,
@@ -407,6 +411,7 @@ export class Pipeline {
     this.#applying = this.#apply.run(checkpoint);
     const done = Promise.all([writer.run(), this.#applying]);
     this.#options.onWriting?.();
+    void this.audits.run();
     void repeat(() => this.#probeDestination(), PROBE_MS, this.#abort.signal);
     await done;
   }

@@ -118,7 +118,7 @@ function resyncCheckpoint(
   previous: Checkpoint | undefined,
   overwritten: Checkpoint | undefined,
 ): Omit<Checkpoint, 'writer'> {
-  const { filter, skipsAuth, keepsForeign } = previous ?? {};
+  const { filter, skipsAuth, keepsForeign, followsFailback } = previous ?? {};
   const lastHistory = Math.max(previous?.history ?? 0, overwritten?.history ?? 0);
   return {
     clusterId,
@@ -132,5 +132,6 @@ function resyncCheckpoint(
     filter,
     skipsAuth,
     keepsForeign,
+    followsFailback,
   };
 }

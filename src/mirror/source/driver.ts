@@ -1,4 +1,3 @@
-import type { SyncerError } from '../../base/errors/errors.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Route } from '../../server/http/routes.ts';
@@ -45,11 +44,8 @@ export interface SourceSession {
   follow(start: SourceStart): Promise<void>;
   /** Closes the data kept while the instance was passive, unless `follow` has taken it over. */
   release(): Promise<void>;
-  /**
-   * Repairs the cause of a failure of `follow`, if possible. Returns true if replication should
-   * start again.
-   */
-  recover?(error: SyncerError): Promise<boolean>;
+  /** With --join, removes a learner that cannot be resumed, so that `follow` adds another. */
+  rejoin?(): Promise<void>;
   /** Called when the destination has caught up. */
   caughtUp?(): void;
 }

@@ -177,7 +177,7 @@ export class BatchSender {
     // compare users and roles.
     await commits.commit({ ...this.#checkpoint, isChangingAuth: true }, new Map());
     for (const { mutation, after } of batch.auth) {
-      await commits.retry('change users and roles', () => auth.apply(mutation, after));
+      await commits.retry('change users and roles', () => auth.replicate(mutation, after));
     }
   }
 

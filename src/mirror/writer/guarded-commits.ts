@@ -3,7 +3,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { type RetryOptions, retry } from '../../base/util/retry.ts';
 import { encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { AuditMark, Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
@@ -82,11 +82,11 @@ export interface CommitOptions {
  */
 export type CheckpointScope = Pick<
   Checkpoint,
-  'filter' | 'skipsAuth' | 'keepsForeign' | 'upstream'
+  'filter' | 'skipsAuth' | 'keepsForeign' | 'followsFailback' | 'upstream'
 >;
 
 /** Checkpoint fields that a claim inherits from the existing checkpoint. */
-type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'learnerId'>;
+type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'learnerId' | 'audited'>;
 
 type PutOp = Extract<KeyOp, { readonly kind: 'put' }>;
 
@@ -204,11 +204,15 @@ export class GuardedCommits {
       const source = local.source === 'raft' ? undefined : local.source;
       const scope = { ...prepared, source };
       const { history, diverged, learnerId, upstream = [] } = existing ?? {};
-      this.#repeatedFields = { ...scope, upstream, history, diverged, learnerId };
+      // Without a mark, as from an older release, the audit begins at the last write.
+      const { revision, version } = found;
+      const audited = existing && (existing.audited ?? { revision, version });
+      this.#repeatedFields = { ...scope, upstream, history, diverged, learnerId, audited };
       const claimed: Checkpoint = {
         ...(existing ?? { clusterId, index: 0, term: 0, revision: 1, partsDone: 0 }),
         ...scope,
         seeding: seeding ?? existing?.seeding,
+        audited,
         writer: writerName,
       };
       this.#checkpointVersion = found.version;
@@ -335,6 +339,11 @@ export class GuardedCommits {
     if (learnerId === this.#repeatedFields.learnerId) return;
     this.#repeatedFields = { ...this.#repeatedFields, learnerId };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  /** Sets the mark for all later checkpoints. It is not worth a write of its own. */
+  setAudited(audited: AuditMark): void {
+    this.#repeatedFields = { ...this.#repeatedFields, audited };
   }
 
   /**

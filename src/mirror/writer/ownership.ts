@@ -1,7 +1,9 @@
-import type { ByteString } from '../../base/model/bytes.ts';
+import { ROOT } from '../../base/model/auth.ts';
+import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { AuthState, StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Deletable } from './planner/auth-scope.ts';
 
 /*
  * Decides what replication may delete at the destination. Data is "foreign" if it does not belong
@@ -55,9 +57,49 @@ export function isSessionLease(
 export function foreignAuth(
   existing: AuthState,
   source: AuthState,
-  owned?: AuthState,
+  owned?: Deletable,
 ): { readonly users: readonly ByteString[]; readonly roles: readonly ByteString[] } {
   const foreign = (kind: 'users' | 'roles'): ByteString[] =>
     [...existing[kind].keys()].filter(name => !source[kind].has(name) && !owned?.[kind].has(name));
   return { users: foreign('users'), roles: foreign('roles') };
+}
+
+export interface AuthRules {
+  /** The user that etcd-syncer writes as. It may exist, and have roles, at the destination only. */
+  readonly ownUser: string | undefined;
+  /**
+   * --dest-keep-users: users managed at the destination, even if the source has users of the same
+   * name.
+   */
+  readonly keptUsers: readonly string[];
+}
+
+/**
+ * Returns the users and roles that exist only at the destination, which an operator or a failback may
+ * remove. Excludes those that the destination needs: root, etcd-syncer's user, the kept users, and
+ * all their roles.
+ */
+export function removableAuth(
+  source: AuthState,
+  destination: AuthState,
+  { ownUser, keptUsers }: AuthRules,
+): ReturnType<typeof foreignAuth> {
+  const needed = ownUser === undefined ? keptUsers : [ownUser, ...keptUsers];
+  const users = new Set([ROOT, ...needed.map(utf8ToByteString)]);
+  const roles = new Set([...users].flatMap(name => destination.users.get(name)?.roles ?? []));
+  const foreign = foreignAuth(destination, source);
+  return {
+    users: foreign.users.filter(name => !users.has(name)),
+    roles: foreign.roles.filter(name => name !== ROOT && !roles.has(name)),
+  };
+}
+
+/** What a failback deletes at the old source, if it is within the pair's scope. */
+export function deletedByFailback(
+  source: AuthState,
+  destination: AuthState,
+  rules: AuthRules,
+): Deletable {
+  const { users, roles } = removableAuth(source, destination, rules);
+  return { users: new Set(users), roles: new Set(roles) };
 }

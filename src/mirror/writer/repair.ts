@@ -1,14 +1,12 @@
 import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
-import type { AuthState } from '../../base/model/changes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { leaseKeys, leaseTimes } from '../../etcd/client/leases.ts';
-import { readAuth } from '../../etcd/client/read-auth.ts';
 import type { KeyContent } from '../../etcd/paging/page-cursor.ts';
 import { authDifference } from './auth/auth-difference.ts';
-import { isUtf8Name } from './auth/auth-subject.ts';
+import { pickAuth, readNamedAuth } from './auth/scoped-changes.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
 import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './leases/lease-recovery.ts';
 import { LeaseScope } from './leases/lease-scope.ts';
@@ -234,16 +232,13 @@ export class Repair {
       this.#report.kept += users.length + roles.length;
       return;
     }
-    // Read only the named users and roles, since each takes a request. Members from 3.7 on refuse
-    // names that are not valid UTF-8.
-    const reader = {
-      userNames: async () => users.filter(isUtf8Name),
-      userRoles: (name: ByteString) => client.userRoles(name),
-      roleNames: async () => roles.filter(isUtf8Name),
-      rolePermissions: (name: ByteString) => client.rolePermissions(name),
-    };
-    const named = await commits.retry('read users and roles', () => readAuth(reader));
-    const wanted = pickAuth(renamedAuth(state.auth, filter), users, roles);
+    // Each takes a request, so only the named ones are read, unless the scope depends on all roles.
+    const existing = await commits.retry('read users and roles', () =>
+      readNamedAuth(client, users, auth.scope?.sharesUsers ? undefined : roles),
+    );
+    const target = auth.target(existing, renamedAuth(state.auth, filter), NEW_AUTH_STATE);
+    const named = pickAuth(existing, users, roles);
+    const wanted = { ...pickAuth(target, users, roles), enabled: false };
     const foreign = foreignAuth(named, wanted);
     this.#report.kept += foreign.users.length + foreign.roles.length;
     const needed = authDifference(named, wanted, NEW_AUTH_STATE);
@@ -315,31 +310,4 @@ function isAlreadyApplied(op: KeyOp, existing: KeyContent | undefined): boolean 
   if (existing === undefined || op.kind === 'delete')
     return existing === undefined && op.kind !== 'put';
   return op.lease === existing.lease && Buffer.compare(op.value, existing.value) === 0;
-}
-
-/**
- * Returns the auth state with only these users and roles. Whether auth is enabled does not matter
- * here.
- */
-function pickAuth(
-  auth: AuthState,
-  users: readonly ByteString[],
-  roles: readonly ByteString[],
-): AuthState {
-  const pick = <T>(
-    from: ReadonlyMap<ByteString, T>,
-    names: readonly ByteString[],
-  ): Map<ByteString, T> =>
-    new Map(
-      names.flatMap(name => {
-        const found = from.get(name);
-        return found === undefined ? [] : [[name, found] as const];
-      }),
-    );
-  return {
-    ...auth,
-    enabled: false,
-    users: pick(auth.users, users),
-    roles: pick(auth.roles, roles),
-  };
 }

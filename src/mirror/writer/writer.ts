@@ -1,7 +1,7 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
-import type { Checkpoint, Promoted } from '../../checkpoint/types.ts';
+import type { AuditMark, Checkpoint, Promoted } from '../../checkpoint/types.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
 import { BatchScheduler } from './batch-scheduler.ts';
 import { BatchSender } from './batch-sender.ts';
@@ -13,6 +13,7 @@ import { type ConfirmedState, LeaseRecovery } from './leases/lease-recovery.ts';
 import { LeaseScope } from './leases/lease-scope.ts';
 import { PacedCommits } from './paced-commits.ts';
 import type { DestinationParts } from './parts.ts';
+import { AuthScope } from './planner/auth-scope.ts';
 import { type Batch, isKeysOnly, type Planned } from './planner/batch.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
@@ -46,6 +47,8 @@ export interface WriterOptions
   readonly onBatch?: (batch: Batch, seconds: number) => void;
   /** Called with failures that do not stop the writer, such as a failed compaction. */
   readonly onError?: ((error: SyncerError) => void) | undefined;
+  /** Called with the destination revision of each committed transaction; 0 if it is not known. */
+  readonly onRevision?: ((revision: number) => void) | undefined;
   /** Delay from an unanswered auth request to its first check; see AuthRecheck. */
   readonly authRecheckMs?: number | undefined;
 }
@@ -104,6 +107,7 @@ export class DestinationWriter {
       onCommitted: (checkpoint, revision) => {
         this.#revision = Math.max(this.#revision, revision);
         this.#compaction.confirmed(checkpoint.revision, revision);
+        options.onRevision?.(revision);
       },
     });
     this.#standalonePut = new StandalonePut(options, this.#commits);
@@ -169,12 +173,13 @@ export class DestinationWriter {
    * like refuseSource, validateCheckpoint and neededSeeding.
    */
   async open(local: LocalPosition): Promise<Checkpoint> {
-    const { leases, filter, onNonempty } = this.#options;
+    const { leases, auth, filter, onNonempty } = this.#options;
     const options = { onNonempty, isSourceGone: local.isGone === true };
     const claimed = await this.#commits.claim(local, found =>
       planClaim(found, this.#options, options),
     );
     leases.setScope(new LeaseScope(filter, claimed));
+    if (auth !== undefined) auth.scope = new AuthScope(filter, claimed.followsFailback === true);
     // The claim makes an earlier process's delayed transactions fail, but not its plain put of a
     // very large value; see StandalonePut.
     if (claimed.partsDone > 0 || claimed.seeding !== undefined)
@@ -295,6 +300,10 @@ export class DestinationWriter {
   setLearnerId(learnerId: bigint | undefined): void {
     this.#commits.setLearnerId(learnerId);
     if (this.#sender.refreshInMs === 0) this.#wake?.();
+  }
+
+  setAudited(mark: AuditMark): void {
+    this.#commits.setAudited(mark);
   }
 
   /** Rewrites the checkpoint as soon as the writer is idle. */

@@ -7,6 +7,7 @@ import { roleOf } from '../core/role.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
+import { openStandbyClient } from '../standby-client.ts';
 import type { Controller } from './controller.ts';
 
 /** Returns undefined unless a promotion has ended the current direction. */
@@ -30,6 +31,7 @@ export async function findOldSource(controller: Controller): Promise<EtcdObserve
     commonRevision,
     isCurrent,
     isStandby: hasVirtualLeader,
+    openPromoted: () => openStandbyClient(context),
     // A failback, and the switchover that a failover has overtaken, plan with the member list.
     staleLearner: () =>
       isCurrent() && isIdle() && store.record.pending === undefined ? learnerId : undefined,

@@ -6,7 +6,7 @@ import { firstAnswering } from '../../base/net/paths.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Context } from '../../config/context.ts';
-import { loadLogin, tlsFilesOf } from '../../config/load.ts';
+import { loadLogin, otherLoginOf, tlsFilesOf } from '../../config/load.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
@@ -135,7 +135,8 @@ export class ClientPorts implements Disposable {
     const anonymous = { user: undefined, password: undefined };
     const side = config.sourceUser === undefined ? 'dest' : 'source';
     const login = isDowngrade ? anonymous : loadLogin(side, config, environment);
-    return new EtcdClient({ endpoints: [url], tls, sharesTls: true, ...login });
+    const otherLogin = otherLoginOf(config, environment);
+    return new EtcdClient({ endpoints: [url], tls, sharesTls: true, ...login, otherLogin });
   }
 }
 

@@ -61,6 +61,7 @@ export interface ReadinessParts {
 export interface StandbyFigures {
   readonly revision?: number | undefined;
   readonly leases?: number | undefined;
+  readonly databaseBytes?: number | undefined;
   /** A revision of the source whose entry the standby has applied. */
   readonly sourceRevision?: number | undefined;
 }
@@ -123,6 +124,10 @@ export class Readiness {
 
   get figures(): StandbyFigures {
     return this.#figures;
+  }
+
+  get msSinceChecked(): number | undefined {
+    return Number.isFinite(this.#checkedMs) ? performance.now() - this.#checkedMs : undefined;
   }
 
   get hasDifference(): boolean {
@@ -241,10 +246,11 @@ export class Readiness {
   #updateFigures(reports: readonly MemberReport[], before: number | undefined): void {
     const applying = reports.filter(({ applyFailure }) => applyFailure === undefined);
     const [latest] = applying.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
-    const { revision, leases, sourceRevision } = this.#figures;
+    const { revision, leases, databaseBytes, sourceRevision } = this.#figures;
     this.#figures = {
       revision: latest?.revision ?? revision,
       leases: applying.find(report => report.leases !== undefined)?.leases ?? leases,
+      databaseBytes: latest?.databaseBytes ?? databaseBytes,
       sourceRevision: (latest && before) ?? sourceRevision,
     };
   }

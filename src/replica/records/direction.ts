@@ -135,7 +135,7 @@ function withRoles(config: Config, { count, last }: SwitchoverRecord): Config {
   };
 }
 
-/** Swaps the other options of the two clusters. The login stays, since both have the same users. */
+/** Swaps the other options of the two clusters. The logins stay; see `otherLoginOf`. */
 function reversed(config: Config, { standby: oldStandby }: SwitchoverPlan): Config {
   const sourceTls = tlsFilesOf('source', config);
   const destTls = tlsFilesOf('dest', config);

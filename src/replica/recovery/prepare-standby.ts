@@ -1,8 +1,7 @@
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { type TemporaryFolder, temporaryFolder } from '../../base/util/temporary-folder.ts';
 import type { Context } from '../../config/context.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
@@ -166,23 +165,18 @@ export class StandbyPreparation {
   /** Sends none if no member has a watch. */
   async #sendSnapshot(): Promise<{ isSent: boolean; failure: string | undefined }> {
     const leader = this.#leader;
-    let dir: string;
-    try {
-      dir = await mkdtemp(join(tmpdir(), 'etcd-syncer-promote-'));
-    } catch (error) {
-      return { isSent: false, failure: errorText(error) };
-    }
-    try {
-      const reset = this.#createReset(dir);
-      const isSent = await reset.prepare(leader.lastIndex, leader.signal);
-      if (isSent)
-        await leader.restartLog(this.#encodeMark('resetting'), (to, at, members) =>
-          reset.send(to, at, leader.term, members),
-        );
-      return { isSent, failure: reset.failure };
-    } finally {
-      await rm(dir, { recursive: true, force: true });
-    }
+    await using folder = await createSnapshotFolder(this.#context.config).catch(error => ({
+      failure: errorText(error),
+      [Symbol.dispose]: () => undefined,
+    }));
+    if ('failure' in folder) return { isSent: false, failure: folder.failure };
+    const reset = this.#createReset(folder.path);
+    const isSent = await reset.prepare(leader.lastIndex, leader.signal);
+    if (isSent)
+      await leader.restartLog(this.#encodeMark('resetting'), (to, at, members) =>
+        reset.send(to, at, leader.term, members),
+      );
+    return { isSent, failure: reset.failure };
   }
 
   #createReset(dir: string): WatchReset {
@@ -218,4 +212,9 @@ export class StandbyPreparation {
   }
 
   readonly #requestId = (): bigint => requestId(this.#leader.channel.self.id);
+}
+
+/** Creates the folder for the snapshot that cancels the standby's watches. */
+export function createSnapshotFolder({ dataDir }: Context['config']): Promise<TemporaryFolder> {
+  return temporaryFolder('etcd-syncer-promote-', dataDir.path);
 }

@@ -1,4 +1,4 @@
-import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
@@ -27,7 +27,7 @@ import { repeatAfterSetbacks, Setback } from './attempts.ts';
 import { Channel, hearLastTerms } from './channel.ts';
 import { InterimLeader } from './interim-leader.ts';
 import { isMajority, namesOf, sourceIn } from './members.ts';
-import { StandbyPreparation } from './prepare-standby.ts';
+import { createSnapshotFolder, StandbyPreparation } from './prepare-standby.ts';
 import { readPromotionKey } from './promotion-key.ts';
 import { removeVirtualMembers, type Successor } from './remove-virtual.ts';
 import { findListener, hasLeader, type Survey, settle, surveyCluster } from './survey.ts';
@@ -150,6 +150,7 @@ export class ReplicaStandbyPromotion {
     this.#compaction ??= checkStandbyCompaction(this.#context, clientPorts, signal);
     await this.#requireUnserved(survey, mark, signal);
     this.#warnOfUnknowns(survey);
+    if (this.#request.dryRun) await this.#checkSnapshotFolder();
     if (this.#request.dryRun) return await this.#inspect(survey, signal);
     await this.#release(survey, signal, await this.#prepare(survey, clientPorts, signal));
   }
@@ -257,6 +258,17 @@ export class ReplicaStandbyPromotion {
     this.#writes.dropExpired(performance.now());
     while (!this.#writes.isEmpty)
       await survey.ports.tryPropose(member, this.#writes.take(WRITE_BATCH_BYTES));
+  }
+
+  async #checkSnapshotFolder(): Promise<void> {
+    if (this.#request.keepWatches) return;
+    try {
+      await using _ = await createSnapshotFolder(this.#context.config);
+    } catch (error) {
+      this.#warnings.add(
+        `the standby's watches cannot be cancelled without a writable folder (${errorText(error)}): set TMPDIR or --data-dir`,
+      );
+    }
   }
 
   #warnOfUnknowns({ real, responding, unstarted }: Survey): void {

@@ -1,6 +1,7 @@
 import type { Metrics } from '../../base/metrics.ts';
 import { learnerStats } from '../../learner/node/learner-stats.ts';
 import { EMPTY_STATUS, type ModeStatus } from '../../server/status/build-status.ts';
+import { secondsOf } from '../../server/status/figures.ts';
 import type { LinkPath } from '../peer/member-link.ts';
 import type { Transfer } from '../seeding/snapshot-sender.ts';
 import type { ReplicaSession } from './session.ts';
@@ -31,7 +32,10 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
     phase: isReplicating ? 'replicating' : 'catching-up',
     ...(stall && { phase: 'stalled', stall }),
     ...(download && { bootstrap: download }),
-    source: learnerStats(link, session.learner).status,
+    source: {
+      ...learnerStats(link, session.learner).status,
+      caught_up_seconds: secondsOf(link.leaderCommit.msSinceCaughtUp),
+    },
     positions: {
       ...EMPTY_STATUS.positions,
       received,
@@ -64,6 +68,8 @@ export function replicaStatus(session: ReplicaSession): ModeStatus {
       index: leader.lastIndex,
       committed: leader.commit,
       compared: count,
+      checked_seconds: secondsOf(readiness.msSinceChecked),
+      database_bytes: readiness.figures.databaseBytes,
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
       ...(directWrite === undefined ? {} : { last_direct_write_at: directWrite.at.toISOString() }),
       ...(leases === undefined ? {} : { leases }),

@@ -11,6 +11,8 @@ export interface Assessment extends Omit<Verdict, 'since'> {
   readonly seconds?: number;
   /** Appended to the action, even if an error's advice replaces that action. */
   readonly hint?: string;
+  /** What remains true if a condition is not met, to precede ", but". The default is `text`. */
+  readonly despite?: string;
 }
 
 export function capitalize(text: string): string {

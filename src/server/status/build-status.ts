@@ -11,6 +11,8 @@ type ServerField =
   | 'version'
   | 'commit'
   | 'verdict'
+  | 'conditions'
+  | 'workspace'
   | 'mode'
   | 'unavailable'
   | 'uptime_seconds'

@@ -26,6 +26,10 @@ export function exportMetrics(metrics: Metrics, status: () => Status): void {
 function exportStatus(metrics: Metrics, current: Status): void {
   for (const phase of PHASES)
     metrics.set('etcd_syncer_phase', current.phase === phase ? 1 : 0, { phase });
+  metrics.replace(
+    'etcd_syncer_condition',
+    (current.conditions ?? []).map(({ name, state }) => [{ condition: name, state }, 1]),
+  );
   exportFigures(metrics, current);
   for (const step of ['saving', 'reading', 'loading', 'comparing']) {
     const progress = current.bootstrap?.step === step ? current.bootstrap : undefined;

@@ -109,3 +109,7 @@ export function figureFilter(status: Status): <T>(figure: Figure, value: T) => T
   const unavailable = unavailableFigures(status);
   return (figure, value) => (unavailable.includes(figure) ? undefined : value);
 }
+
+export function secondsOf(milliseconds: number | undefined): number | undefined {
+  return milliseconds === undefined ? undefined : Math.round(milliseconds) / 1_000;
+}

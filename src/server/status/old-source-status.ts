@@ -22,6 +22,10 @@ export interface OldSourceStatus {
   readonly reason?: string | undefined;
   /** When a client's write to a replicated key was last noticed (ISO 8601). Expiry does not count. */
   readonly last_client_write_at?: string | undefined;
+  /** The same for the promoted cluster, within five seconds. Deletions do not count. */
+  readonly promoted_last_client_write_at?: string | undefined;
+  /** The age of `state`. */
+  readonly seconds?: number | undefined;
   /** Absent until the old source has responded, and with ZooKeeper. */
   readonly saved?: SavedChanges | undefined;
   /** Why changes are not being saved. */
@@ -68,6 +72,10 @@ export function findOldSourceProblem(
           text: `Promotion complete, but the old source accepts writes${gap}`,
           code,
         };
+  }
+  if (state === 'unreachable' || state === 'replaced') {
+    const text = `Promotion complete, but the old source ${OLD_SOURCE_STATES[state]}, and ${state === 'replaced' ? 'that one ' : ''}may be taking writes`;
+    return { state: 'warning', text, code: 'OLD_SOURCE_WRITABLE' };
   }
   if (state !== 'unknown' && save_error === undefined) return undefined;
   const text = "Promotion complete, but the old source's writes are not being saved";

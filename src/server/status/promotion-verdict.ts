@@ -47,14 +47,21 @@ export function assessOldSource(status: Status, nowMs: number): Assessment | und
   if (old_source.state === 'standby') return FAILED_BACK;
   const problem = findOldSourceProblem(old_source, nowMs);
   if (problem === undefined) return undefined;
+  const isLost = old_source.state === 'unreachable';
   return {
     ...problem,
     kind: problem.text,
+    despite: problem.text,
     side: 'source',
     detail: `It ${describeOldSource(old_source)}.`,
-    action: actionOf(problem.code, configurationIn(status)),
+    action: isLost
+      ? `${SWITCH_CLIENTS} ${nextStep(status)}`
+      : actionOf(problem.code, configurationIn(status)),
   };
 }
+
+const SWITCH_CLIENTS =
+  'Switch all clients to the destination, and make sure that none can reach the old source.';
 
 const FAILED_BACK: Assessment = {
   kind: 'failed back',
@@ -78,11 +85,6 @@ export function assessPromoted(status: Status): Assessment {
       action: ERROR_CODES.DEST_PROMOTED.action,
     };
   }
-  const isSettling = promotion?.step === 'settling leases';
-  const next =
-    configurationIn(status) === 'zookeeper'
-      ? 'Leave etcd-syncer running until the ensemble is shut down for good: it reports if the ensemble returns.'
-      : 'Leave etcd-syncer running: when the old source returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
   return {
     kind: 'promoted',
     state: 'good',
@@ -90,8 +92,16 @@ export function assessPromoted(status: Status): Assessment {
     detail: switchover?.rollback_suspended
       ? `${capitalize(ROLLBACK_SUSPENDED)}.`
       : 'Replication has ended permanently.',
-    action: isSettling ? 'Leave etcd-syncer running until the leases are settled.' : next,
+    action: nextStep(status),
   };
+}
+
+function nextStep(status: Status): string {
+  if (status.promotion?.step === 'settling leases')
+    return 'Leave etcd-syncer running until the leases are settled.';
+  return configurationIn(status) === 'zookeeper'
+    ? 'Leave etcd-syncer running until the ensemble is shut down for good: it reports if the ensemble returns.'
+    : 'Leave etcd-syncer running: when the old source returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
 }
 
 export function assessFailback(failback: FailbackStatus): Assessment {

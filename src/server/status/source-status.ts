@@ -12,6 +12,8 @@ export interface SourceStatus {
   readonly term: number;
   /** Seconds since the last message from the source's leader; 0 while no source is open. */
   readonly silent_seconds: number;
+  /** Seconds since everything that the source had committed was last known to have arrived. */
+  readonly caught_up_seconds?: number | undefined;
   /** The interval at which an idle source sends a message, if that depends on its configuration. */
   readonly heartbeat_seconds?: number;
   readonly peers: readonly SourcePeer[];

@@ -79,6 +79,8 @@ function formatTable(status: Status, { columns }: Terminal): string {
   const { publish, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
   const all: readonly Row[] = [
     ['phase', status.phase],
+    ['conditions', status.conditions && describeConditions(status.conditions)],
+    ['direction', status.direction && describeDirection(status.direction)],
     ['instance', ha && describeInstance(ha)],
     ['bootstrap', bootstrap && describeProgress(bootstrap)],
     ['promotion', promotion && describePromotion(promotion)],
@@ -147,6 +149,19 @@ function formatTable(status: Status, { columns }: Terminal): string {
       return `${name.padEnd(width)}  ${lines.join('\n').slice(margin.length)}`;
     })
     .join('\n');
+}
+
+/** The verdict has the evidence of those that are not met. */
+function describeConditions(conditions: NonNullable<Status['conditions']>): string {
+  const groups = (['unmet', 'unknown', 'met'] as const).flatMap(state => {
+    const names = conditions.filter(each => each.state === state).map(({ name }) => name);
+    return names.length === 0 ? [] : `${state}: ${names.join(', ')}`;
+  });
+  return groups.join('; ');
+}
+
+function describeDirection({ source, reversed }: NonNullable<Status['direction']>): string {
+  return `from cluster ${source} since a failback${reversed ? ', the reverse of the options' : ''}`;
 }
 
 /** The options for a standby member that starts without its data. */

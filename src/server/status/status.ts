@@ -2,6 +2,7 @@ import type { ModeName } from '../../base/model/configuration.ts';
 import type { NameProblem } from '../../base/net/resolver.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
+import type { AuditStatus } from './audit-status.ts';
 import type { HaStatus } from './ha-status.ts';
 import type { Throughput } from './history.ts';
 import type { OldSourceStatus } from './old-source-status.ts';
@@ -51,6 +52,30 @@ export interface Verdict {
   readonly action?: string;
 }
 
+export type ConditionName =
+  | 'source'
+  | 'destination'
+  | 'lag'
+  | 'keys'
+  | 'forwarding'
+  | 'filter'
+  | 'revisions'
+  | 'version'
+  | 'promotion'
+  | 'auth'
+  | 'takeover'
+  | 'old_source';
+
+/** One of the things that a good verdict requires; see conditions.ts. */
+export interface Condition {
+  readonly name: ConditionName;
+  readonly state: 'met' | 'unmet' | 'unknown';
+  readonly evidence: string;
+  /** Absent if there has been no evidence yet. */
+  readonly age_seconds?: number | undefined;
+  readonly code?: string | undefined;
+}
+
 /** With --mode=replica: the standby's raft group, which etcd-syncer leads. */
 interface ReplicaStatus {
   readonly leading: boolean;
@@ -64,6 +89,9 @@ interface ReplicaStatus {
    */
   readonly compared: number;
   readonly compared_at?: string;
+  /** The age of the latest check of the members, which also compares their revisions. */
+  readonly checked_seconds?: number | undefined;
+  readonly database_bytes?: number | undefined;
   /**
    * When a client last wrote directly to the source's endpoints (ISO 8601); undefined = not since
    * replication caught up.
@@ -134,6 +162,8 @@ export interface Status extends SourceSections {
   readonly commit?: string;
   /** undefined = the process runs an older release. */
   readonly verdict?: Verdict;
+  /** Those that apply in this phase; undefined = the process runs an older release. */
+  readonly conditions?: readonly Condition[];
   /** The value of --mode; undefined = the process runs an older release. */
   readonly mode?: ModeName;
   /** The fields that are present only for compatibility: they do not apply here, or are not known yet. */
@@ -146,6 +176,11 @@ export interface Status extends SourceSections {
   readonly history?: HistoryStatus;
   readonly replica?: ReplicaStatus;
   readonly switchover?: SwitchoverStatus;
+  /**
+   * Mirror mode, once there has been a failback: the cluster that is the source, and whether the
+   * options name it as the destination.
+   */
+  readonly direction?: { readonly source: string; readonly reversed: boolean } | undefined;
   /** The most recently requested promotion. */
   readonly promotion?: PromotionStatus;
   /** Present while replica mode makes an ordinary cluster its standby. */
@@ -206,6 +241,15 @@ export interface Status extends SourceSections {
   readonly log_full?: boolean;
   /** The last check made by --check-interval. */
   readonly check?: CheckStatus;
+  readonly audit?: AuditStatus | undefined;
+  /** Mirror mode, once caught up: whether the keys are Kubernetes', and why the prefixes match none. */
+  readonly keys?:
+    | { readonly kubernetes: boolean; readonly unmatched?: string | undefined }
+    | undefined;
+  /** The data directory as a place for a promotion's files, as it was `seconds` ago. */
+  readonly workspace?:
+    | { readonly free_bytes: number; readonly failure?: string; readonly seconds: number }
+    | undefined;
   readonly auth_held: readonly {
     readonly code: string;
     readonly what: string;

@@ -7,6 +7,7 @@ import {
 import type { Configuration } from '../../base/model/configuration.ts';
 import { formatBytes, formatCount, formatEntries, formatSeconds } from '../../base/util/units.ts';
 import { type Assessment, capitalize } from './assessment.ts';
+import { describeBacklog, findingsOf, LAG_WARNING_SECONDS } from './conditions.ts';
 import { describeNameProblem } from './dns-status.ts';
 import { hasOutcome } from './failback-text.ts';
 import { configurationIn, isConnected, isSilent } from './figures.ts';
@@ -22,7 +23,7 @@ import {
 import { describeStall } from './stall.ts';
 import type { SnapshotProgress, Status, Verdict } from './status.ts';
 import { activeSwitchover } from './switchover-text.ts';
-import { assessSwitchover, recentRollback } from './switchover-verdict.ts';
+import { assessSwitchover } from './switchover-verdict.ts';
 
 /*
  * Derives the verdict, the one-line assessment at the top of `status` and the status page. Some
@@ -30,8 +31,6 @@ import { assessSwitchover, recentRollback } from './switchover-verdict.ts';
  * `ha.writer` is the active instance, and the phase `seating` means connecting to the source.
  */
 
-/** Lag up to this is normal. */
-const LAG_WARNING_SECONDS = 5;
 /** The threshold of the alert EtcdSyncerLagging. */
 const LAG_ALERT_SECONDS = 30;
 /**
@@ -69,7 +68,8 @@ export class VerdictTracker {
 
   verdictOf(status: Status, nowMs: number): Verdict {
     const isConnecting = this.#isConnecting(status.phase, nowMs);
-    const { kind, seconds = 0, hint, ...assessment } = assess(status, isConnecting, nowMs);
+    const assessed = applyConditions(assess(status, isConnecting, nowMs), status, nowMs);
+    const { kind, seconds = 0, hint, ...assessment } = assessed;
     const { side, code } = assessment;
     if (kind !== this.#kind) {
       this.#kind = kind;
@@ -138,7 +138,7 @@ function canAffect(code: string, side: Side): boolean {
 function assess(status: Status, isConnecting: boolean, nowMs: number): Assessment {
   const { phase, lag } = status;
   if (phase === 'bootstrapping') return assessBootstrap(status.bootstrap);
-  if (phase === 'stopped') return STOPPED;
+  if (phase === 'stopped') return assessStopped(status);
   const notStandby = assessAdoption(status, nowMs) ?? assessIndependent(status, nowMs);
   if (notStandby !== undefined) return notStandby;
   if (phase === 'standby') return assessOldSource(status, nowMs) ?? assessPassive(status);
@@ -174,7 +174,7 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
       action: 'If the lag is shrinking, wait. Otherwise see EtcdSyncerLagging in docs/runbooks.md.',
     };
   }
-  return assessReplicating(status, nowMs);
+  return assessReplicating(status);
 }
 
 function assessAdoption(
@@ -308,76 +308,37 @@ function blockedFault({ destination, replica }: Status): Fault {
       };
 }
 
-/** Assesses replication that is keeping up, and lists any remaining problems. */
-function assessReplicating(status: Status, nowMs: number): Assessment {
-  const { lag, destination, auth_held, check, v2_keys, replica } = status;
-  const problems: { readonly text: string; readonly action: string; readonly code?: string }[] = [];
-  if (replica === undefined && !destination.consistent) {
-    problems.push({
-      text: 'a source transaction is only partly applied',
-      action: 'Wait a moment.',
-    });
-  }
-  const absent = replica?.members.find(({ state }) => state !== 'following');
-  if (absent !== undefined) {
-    problems.push({
-      text: `standby member ${absent.id} is not in sync (${absent.state})`,
-      action: 'If the member is down, start it. It catches up automatically.',
-    });
-  }
-  for (const { code, text } of replica?.problems ?? []) {
-    const isAboutAbsent = absent !== undefined && code === 'STANDBY_NOT_APPLYING';
-    if (isErrorCode(code) && !isAboutAbsent)
-      problems.push({ text, code, action: actionOf(code, 'replica') });
-  }
-  if (status.zookeeper?.digest_differs === true) {
-    const code = 'ZOOKEEPER_DIGEST_MISMATCH';
-    const text = "the copy is unverified: its digest differs from the leader's";
-    problems.push({ text, code, action: actionOf(code, 'zookeeper') });
-  }
-  if (check !== undefined && check.differences > 0) {
-    problems.push({
-      text: `the last check found ${formatCount(check.differences)} differences`,
-      action: 'Run `etcd-syncer check` to list them, and add `--repair` to fix them.',
-    });
-  }
-  const stale = status.dns?.find(({ addresses }) => addresses.length > 0);
-  if (stale !== undefined) {
-    const code = 'DNS_FAILED';
-    problems.push({ text: describeNameProblem(stale), code, action: ERROR_CODES[code].action });
-  }
-  const rollback = recentRollback(status.switchover, nowMs);
-  if (rollback !== undefined) problems.push(rollback);
-  // Changes to users and roles that await an operator come last, because one is routine: with a
-  // root user on both sides, its password is never copied automatically.
-  if (auth_held.length > 0) {
-    problems.push({
-      text: `${auth_held.length} user and role changes have not been applied`,
-      action: 'Run `etcd-syncer auth held` to list them and see what each one needs.',
-    });
-  }
+/** Assesses replication that is keeping up. Whether that is good depends on the conditions. */
+function assessReplicating({ lag, destination, v2_keys }: Status): Assessment {
   const { revision_state = 'high' } = destination;
-  const notes = [
+  const detail = [
+    `${capitalize(describeBacklog(lag))}.`,
     ...(v2_keys === undefined ? [] : ['Keys of the v2 API are not replicated.']),
     ...(destination.merged === true ? [MERGED] : []),
     ...(revision_state === 'high' ? [] : [LOW_REVISION]),
-  ];
-  const [first, ...others] = problems;
-  const detail = [
-    `${capitalize(describeBacklog(lag))}.`,
-    ...others.map(({ text }) => `${capitalize(text)}.`),
-    ...notes,
   ].join(' ');
-  return first === undefined
-    ? { kind: 'fine', state: 'good', text: 'The destination is keeping up with the source', detail }
-    : {
-        kind: first.action,
-        state: 'warning',
-        text: `Replicating, but ${first.text}`,
-        detail,
-        action: first.action,
-        ...(first.code && { code: first.code }),
-      };
+  const text = 'The destination is keeping up with the source';
+  return { kind: 'fine', state: 'good', text, detail, despite: 'Replicating' };
+}
+
+/** The one way to a good verdict. It also adds every unmet condition to a warning that allows it. */
+function applyConditions(assessment: Assessment, status: Status, nowMs: number): Assessment {
+  const { despite, ...rest } = assessment;
+  if (despite === undefined && rest.state !== 'good') return rest;
+  const [first, ...others] = findingsOf(status, nowMs).filter(({ state }) => state !== 'met');
+  if (first === undefined) return rest;
+  const more = others.map(({ evidence }) => `${capitalize(evidence)}.`);
+  const detail = [rest.detail, ...more].join(' ').trim();
+  if (rest.state !== 'good') return { ...rest, detail };
+  const { name, evidence, code, action = rest.action } = first;
+  return {
+    kind: `${name} ${code ?? action}`,
+    state: 'warning',
+    text: `${despite ?? rest.text}, but ${evidence}`,
+    detail,
+    ...(action && { action }),
+    ...(code && { code }),
+  };
 }
 
 export function describeSnapshot({
@@ -392,17 +353,12 @@ function needsSnapshot({ state }: { readonly state: string }): boolean {
   return state === 'behind' || state === 'installing';
 }
 
-/**
- * A process that still serves its status in this phase is waiting for an operator after an error at
- * the source.
- */
-const STOPPED: Assessment = {
-  kind: 'stopped',
-  side: 'source',
-  state: 'bad',
-  text: 'Replication has stopped',
-  detail: '',
-};
+/** A process that still serves its status in this phase has an error at the source, or a full disk. */
+function assessStopped({ last_errors }: Status): Assessment {
+  const isHere = canAffect(last_errors.at(-1)?.code ?? 'SOURCE_UNREACHABLE', 'here');
+  const side = isHere ? 'here' : 'source';
+  return { kind: 'stopped', side, state: 'bad', text: 'Replication has stopped', detail: '' };
+}
 
 const SEEDING = "Sending a snapshot of the source to the standby's members";
 
@@ -494,10 +450,4 @@ function assessPassive(status: Status): Assessment {
         text: 'This instance is passive and not yet following the active one',
         detail,
       };
-}
-
-function describeBacklog({ entries, seconds }: Status['lag']): string {
-  if (entries === 0)
-    return 'the destination has every entry that the source is known to have committed';
-  return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} pending, the oldest for ${formatSeconds(seconds)}`;
 }

@@ -1,4 +1,3 @@
-import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -85,18 +84,14 @@ export class LearnerSession implements SourceSession {
     this.#options.activePeriod?.caughtUp();
   }
 
-  /** With --join, replaces a learner that cannot be resumed. */
-  async recover(error: SyncerError): Promise<boolean> {
-    const { config, errors } = this.#context;
+  async rejoin(): Promise<void> {
+    const { config } = this.#context;
     const { activePeriod, signal } = this.#options;
-    if (!(needsNewLearner(error.code) && config.join)) return false;
-    errors.report(error);
     this.#lostLearner = (await config.dataDir.identity.read())?.memberId;
     // Under --ha the next `acquire` removes it, as the learner record at the destination dictates.
     if (activePeriod === undefined) await removeLostLearner(this.#context, signal, this.#noteError);
     this.#replacements += 1;
     await pauseBeforeRejoining(this.#replacements, signal);
-    return true;
   }
 
   /**

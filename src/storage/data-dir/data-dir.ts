@@ -12,6 +12,7 @@ import { ADDRESSES_FORMAT } from './known-addresses.ts';
 import { type KnownVersions, VERSIONS_FORMAT } from './known-versions.ts';
 import { LEARNER_URLS_FORMAT, type LearnerUrls } from './learner-urls.ts';
 import { SETTLED_FORMAT, type SettledEntries } from './settled-readings.ts';
+import { DIRECTION_FORMAT, type StoredDirection } from './stored-direction.ts';
 import { TimestampFile } from './timestamp-file.ts';
 
 /*
@@ -68,6 +69,8 @@ const MEMBER_LISTS = 'members.json';
 const ADOPTION_RECORD = 'adoption.json';
 /** Also at the top, because it holds for every source and direction. */
 const KNOWN_ADDRESSES = 'addresses.json';
+/** Also at the top, because a change of direction empties the directory. */
+const MIRROR_DIRECTION = 'direction.json';
 const DIRECTION_FOLDER = /^direction-(\d+)$/;
 
 /** Prefixes of file names that end with a cluster ID or a learner's member ID. */
@@ -142,6 +145,11 @@ export class DataDir {
   /** With --mode=replica: the direction of replication, and any unfinished switchover. */
   get switchover(): string {
     return join(this.#root, SWITCHOVER_RECORD);
+  }
+
+  /** With --mode=mirror: the direction of replication, once there has been a failback. */
+  get direction(): AtomicFile<StoredDirection> {
+    return new AtomicFile(join(this.#root, MIRROR_DIRECTION), DIRECTION_FORMAT);
   }
 
   /** With --mode=replica: an unfinished adoption. */

@@ -111,7 +111,7 @@ groups:
           runbook: docs/runbooks.md#etcdsynceroldsourcewritten
 
       - alert: EtcdSyncerNoWriter
-        expr: max by (job) (etcd_syncer_role{job="etcd-syncer",role="writer"}) == 0
+        expr: max by (namespace, job) (etcd_syncer_role{job="etcd-syncer",role="writer"}) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
@@ -144,7 +144,7 @@ groups:
           runbook: docs/runbooks.md#etcdsyncerstandbycold
 
       - alert: EtcdSyncerTakeovers
-        expr: sum by (job) (increase(etcd_syncer_takeovers_total{job="etcd-syncer"}[15m])) > 3
+        expr: sum by (namespace, job) (increase(etcd_syncer_takeovers_total{job="etcd-syncer"}[15m])) > 3
         labels: { severity: warning }
         annotations:
           summary: The active instance changed more than three times in 15 minutes
@@ -189,7 +189,7 @@ groups:
       - alert: EtcdSyncerSlowDisk
         expr: |
           histogram_quantile(0.99,
-            sum by (job, instance, le) (rate(etcd_syncer_log_fsync_seconds_bucket{job="etcd-syncer"}[5m]))) > 0.25
+            sum by (namespace, job, instance, le) (rate(etcd_syncer_log_fsync_seconds_bucket{job="etcd-syncer"}[5m]))) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -337,12 +337,24 @@ groups:
       - alert: EtcdSyncerDifferences
         # An instance that has become passive still exports the result of its last check.
         expr: |
-          sum by (job, instance) (etcd_syncer_check_differences{job="etcd-syncer"}) > 0
+          sum by (namespace, job, instance) (etcd_syncer_check_differences{job="etcd-syncer"}) > 0
           unless on (job, instance) etcd_syncer_role{job="etcd-syncer",role="standby"} == 1
         labels: { severity: critical }
         annotations:
           summary: The last check found {{ $value }} differences between source and destination
           runbook: docs/runbooks.md#etcdsyncerdifferences
+
+      - alert: EtcdSyncerConditionUnmet
+        # The other conditions have alerts of their own, which fire sooner.
+        expr: |
+          max without (state) (
+            etcd_syncer_condition{job="etcd-syncer",state!="met",condition=~"keys|filter|revisions|version|promotion"}
+          ) unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase="replicating"} == 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: The condition {{ $labels.condition }} of a safe failover is not met
+          runbook: docs/runbooks.md#etcdsyncerconditionunmet
 
       - alert: EtcdSyncerChecksFail
         # The interval is 0 when checks are off. `for` gives a newly active instance an hour to complete its first check.

@@ -5,7 +5,7 @@ import type { ErrorSection } from './description.ts';
 /** Errors from the destination, and from writing to it. */
 export const DESTINATION_ERRORS = {
   CHECK_DIFFERENT: {
-    what: "A comparison found that the destination's data differs from the source's.",
+    what: "The destination's data differs from the source's, as a check or the watch for other writers has found.",
     why: 'Another client writes to the destination, a lease expired there and its keys are not restored yet, or a change to users or roles was not applied there. Lag is not the cause: the two sides were read at matching revisions.',
     action: `Leave etcd-syncer running, and list the differences with \`etcd-syncer check\`. If users or roles differ, run \`etcd-syncer auth held\` to see the changes that were not applied. If keys differ, stop any other client that writes to the destination, and read the plan from \`etcd-syncer check --repair\`. It can delete keys that only the destination has, so ${BACK_UP_DESTINATION} before you apply it with --yes. If you find no cause, report a bug with the list and the versions of all members.`,
     effect: 'reported',

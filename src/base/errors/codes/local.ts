@@ -2,7 +2,7 @@ import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
 const FIX_DISK =
-  'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. Then restart etcd-syncer: it resumes where it stopped.';
+  'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. In mirror mode, replication resumes by itself once a full disk has space. Otherwise restart etcd-syncer: it resumes where it stopped.';
 
 const REBUILD =
   'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
@@ -30,7 +30,7 @@ export const LOCAL_ERRORS = {
   },
   DISK_SPACE: {
     what: "The disk of etcd-syncer's data directory may be too small for its log or for a snapshot of the source.",
-    why: "`preflight` found less free space than --log-max-size (8 GiB by default), or than twice the size of the source's database. The message gives the free and the required space.",
+    why: "`preflight` found less free space than --log-max-size (8 GiB by default), or than twice the size of the source's database. Or `run` found less than a promotion needs. The message gives the free and the required space.",
     action:
       "Enlarge the volume of --data-dir. It must hold the log and a snapshot together: at least --log-max-size plus twice the source's DB SIZE in `etcdctl endpoint status`; docs/sizing.md gives the full figure for each mode. If the message mentions only the log, you can lower --log-max-size instead.",
     effect: 'reported',

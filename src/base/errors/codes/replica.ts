@@ -2,6 +2,9 @@ import { APPLIES } from '../../model/configuration.ts';
 import { COMPARE_DATA, EMPTY_STANDBY } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
+const UNSTARTED_FAILBACK =
+  'Start the promoted cluster, and the failback continues. If that cluster is lost for good, run `etcd-syncer failback --abort`, and move the clients to the old source, which still has all its data.';
+
 /**
  * Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. Published
  * codes never change, so rely on `what` where a name is obscure.
@@ -239,7 +242,7 @@ export const REPLICA_ERRORS = {
   },
   FAILBACK_REFUSED: {
     what: 'etcd-syncer refused a `failback` command, and changed nothing.',
-    why: 'A failback needs an etcd source, a finished promotion, and root access to both clusters. In replica mode, it also needs all their members, and free ports for the virtual members that it adds to the old source. `--abort` applies only in replica mode, until the data is saved.',
+    why: 'A failback needs an etcd source, a finished promotion, and root access to both clusters. In replica mode, it also needs all their members, and free ports for the virtual members that it adds to the old source. `--abort` applies until the old source is being overwritten.',
     action:
       'Do what the message says for each reason, and repeat the command. `etcd-syncer failback --dry-run` lists the reasons without changing anything. If you restart etcd-syncer to change an option, add --after-promote.',
     effect: 'reported',
@@ -258,8 +261,9 @@ export const REPLICA_ERRORS = {
     why: "The old source is being saved or overwritten, so it does not have the promoted cluster's data yet.",
     action:
       'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back. If the promoted cluster is lost for good after that, stop etcd-syncer. Then run `etcd-syncer release` at the old source: see "If a failback is interrupted" in docs/failback.md.',
+    actionIn: { raft: UNSTARTED_FAILBACK, watch: UNSTARTED_FAILBACK },
     effect: 'reported',
-    appliesTo: ['replica'],
+    appliesTo: ['raft', 'watch', 'replica'],
   },
   STANDBY_INDEPENDENT: {
     what: "A standby member runs as an independent cluster. It lacks the source's data, and any writes that it accepts never reach the source.",

@@ -101,9 +101,9 @@ export const SOURCE_ERRORS = {
   },
   SOURCE_UNSUPPORTED_VERSION: {
     what: 'A member of the source runs an unsupported release of etcd. `preflight` also reports this for the destination.',
-    why: 'etcd before 3.4 is not supported. Neither are 3.5.0 to 3.5.2, which can corrupt a member after a crash.',
+    why: 'etcd before 3.4 is not supported. Neither are 3.5.0 to 3.5.2, which can corrupt a member after a crash. A version after 3.7 is only a warning: replication continues until a write has a field that etcd-syncer does not know.',
     action:
-      'Run `etcdctl endpoint status --cluster` on the cluster in the message, and upgrade every member that runs a release before 3.4, or 3.5.0 to 3.5.2. Then start etcd-syncer again.',
+      'Run `etcdctl endpoint status --cluster` on the cluster in the message, and upgrade every member that runs a release before 3.4, or 3.5.0 to 3.5.2. Then start etcd-syncer again. For a version after 3.7, upgrade etcd-syncer.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

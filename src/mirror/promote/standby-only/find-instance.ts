@@ -3,6 +3,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseTimes, revokeLease } from '../../../etcd/client/leases.ts';
+import { FAILBACK_WRITER } from '../../failback/plan.ts';
 import { answersRollCalls, ROLL_CALL_MS, startRollCall } from '../../guards/roll-call.ts';
 import { leaderKey, readLeader } from '../../ha/leader-key.ts';
 import { REFRESH_MS } from '../../writer/batch-sender.ts';
@@ -31,7 +32,8 @@ export async function findInstance(
 ): Promise<string | undefined> {
   const { client, prefix, logger, signal } = search;
   const { clusterId, checkpoint, version } = record;
-  const wouldAnswer = checkpoint === undefined || answersRollCalls(checkpoint.writer);
+  const { writer = FAILBACK_WRITER } = checkpoint ?? {};
+  const wouldAnswer = writer === FAILBACK_WRITER || answersRollCalls(writer);
   const waitMs = wouldAnswer ? ROLL_CALL_MS : REFRESH_MS + MARGIN_MS;
   if (!wouldAnswer) {
     const text = `waiting up to ${waitMs / 1_000} s: an older etcd-syncer may be serving this standby, and writes only once a minute while it is idle`;

@@ -6,6 +6,7 @@ import type {
   PromotionRequest,
   PromotionVerdict,
 } from '../../../server/promotion/types.ts';
+import { FAILBACK_WRITER } from '../../failback/plan.ts';
 import { isWholeCopy } from '../../writer/validate-checkpoint.ts';
 import { evaluatePromotion } from '../verdict.ts';
 
@@ -34,6 +35,10 @@ function* blockers({ checkpoint, acceptIncomplete }: StandbyFacts): Generator<Pr
   if (checkpoint?.successor !== undefined) {
     const text = `\`resync\` has replaced this source: pass --cluster-id=${checkpoint.successor.toString(16)}`;
     yield { code: 'HISTORY_SUPERSEDED', text };
+  } else if (checkpoint?.writer === FAILBACK_WRITER && !acceptIncomplete) {
+    const text =
+      'a failback has not begun to overwrite this cluster, which still has all its own data: run `etcd-syncer failback --abort`, and move the clients here';
+    yield { code: 'FAILBACK_UNDER_WAY', text };
   } else if (!isWholeCopy(checkpoint) && !acceptIncomplete) {
     const problem = checkpoint
       ? 'only part of a snapshot or a large entry, or no data'

@@ -6,6 +6,7 @@ import type {
   Role,
   User,
 } from '../../../base/model/changes.ts';
+import type { Deletable } from '../planner/auth-scope.ts';
 
 /**
  * Returns the mutations that turn one auth store into another, with additions before deletions.
@@ -18,7 +19,7 @@ import type {
 export function authDifference(
   before: AuthState,
   after: AuthState,
-  deletable: Pick<AuthState, 'users' | 'roles'>,
+  deletable: Deletable,
 ): AuthMutation[] {
   const changes: AuthMutation[] = [];
   if (before.enabled && !after.enabled) changes.push({ kind: 'disable' });
@@ -34,6 +35,14 @@ export function authDifference(
   }
   if (!before.enabled && after.enabled) changes.push({ kind: 'enable' });
   return changes;
+}
+
+/** Fills in what cannot be read from a cluster, for the users that are known to match `known`. */
+export function withPasswordsOf(read: AuthState, known: AuthState['users']): AuthState {
+  const users = [...read.users].map(
+    ([name, user]) => [name, { ...(known.get(name) ?? user), roles: user.roles }] as const,
+  );
+  return { ...read, users: new Map(users) };
 }
 
 function* roleChanges(roles: ReadonlyMap<ByteString, Role>, role: Role): Generator<AuthMutation> {

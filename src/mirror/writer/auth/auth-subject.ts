@@ -51,3 +51,24 @@ export function nameText(name: ByteString): string {
 export function isUtf8Name(name: ByteString): boolean {
   return isUtf8(Buffer.from(name, 'latin1'));
 }
+
+/** The names of the users and roles in a mutation, users first. */
+export function namesOf(mutation: AuthMutation): ByteString[] {
+  switch (mutation.kind) {
+    case 'enable':
+    case 'disable':
+      return [];
+    case 'user-add':
+    case 'user-change-password':
+      return [mutation.user.name];
+    case 'user-grant-role':
+    case 'user-revoke-role':
+      return [mutation.user, mutation.role];
+    case 'user-delete':
+    case 'role-add':
+    case 'role-delete':
+    case 'role-grant-permission':
+    case 'role-revoke-permission':
+      return [mutation.name];
+  }
+}

@@ -4,10 +4,13 @@ import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts'
 import type { AuthMutation, AuthState, User } from '../../../base/model/changes.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
+import type { AuthRules } from '../ownership.ts';
+import type { AuthScope, Deletable } from '../planner/auth-scope.ts';
 import { AuthRequests, type AuthRequestsOptions } from './auth-requests.ts';
 import {
   AUTH_SUBJECT,
   isUtf8Name,
+  namesOf,
   nameText,
   roleSubject,
   subjectOf,
@@ -15,6 +18,7 @@ import {
 } from './auth-subject.ts';
 import type { HeldAuthRecord } from './held-auth.ts';
 import { RolePermissions } from './role-permissions.ts';
+import { scopedChanges } from './scoped-changes.ts';
 
 /*
  * Replicates users and roles. The source's passwords never reach this code in clear text.
@@ -47,6 +51,9 @@ export class AuthWriter {
   readonly #permissions: RolePermissions;
   /** Subjects of the users that are left unchanged. */
   readonly #kept: ReadonlySet<string>;
+  readonly rules: AuthRules;
+  /** Undefined until the checkpoint is claimed. */
+  scope: AuthScope | undefined;
 
   constructor(options: AuthWriterOptions) {
     const { client, keepUsers } = options;
@@ -55,11 +62,32 @@ export class AuthWriter {
     this.#permissions = new RolePermissions(client, this.#requests);
     const kept = client.user === undefined ? keepUsers : [...keepUsers, client.user];
     this.#kept = new Set(kept.map(userSubject));
+    this.rules = { ownUser: client.user, keptUsers: keepUsers };
   }
 
   /** The changes that could not be replicated and have not been settled. */
   get held(): readonly HeldAuthRecord[] {
     return this.#requests.held;
+  }
+
+  /**
+   * Applies one of the source's mutations, as far as it concerns the pair's scope.
+   *
+   * @param after the source's users and roles after the mutation
+   */
+  async replicate(mutation: AuthMutation, after: AuthState | undefined): Promise<void> {
+    const scoped = after && (await scopedChanges(mutation, after, this.scope, this.#client));
+    if (scoped === undefined) return await this.apply(mutation, after);
+    for (const change of scoped.changes) await this.apply(change, scoped.wanted);
+    if (!scoped.isShared) return;
+    const subject = subjectOf(mutation);
+    const what = `${mutation.kind} for ${subject}, who also has access to keys that are not replicated`;
+    this.#requests.hold('AUTH_HELD', what, subject);
+  }
+
+  /** See `AuthScope.target`. */
+  target(existing: AuthState, source: AuthState, deletable: Deletable): AuthState {
+    return this.scope?.target(existing, source, deletable) ?? source;
   }
 
   /**
@@ -76,6 +104,7 @@ export class AuthWriter {
       this.#requests.hold('AUTH_HELD', what, subject);
       return;
     }
+    if (this.scope?.sharesUsers && subjectOf(mutation) === AUTH_SUBJECT) return;
     switch (mutation.kind) {
       case 'enable':
         await this.#enable();
@@ -361,25 +390,4 @@ function describePassword(name: string): string {
 
 function randomPassword(): string {
   return randomBytes(RANDOM_PASSWORD_BYTES).toString('base64');
-}
-
-/** The names of the users and roles in a mutation. */
-function namesOf(mutation: AuthMutation): ByteString[] {
-  switch (mutation.kind) {
-    case 'enable':
-    case 'disable':
-      return [];
-    case 'user-add':
-    case 'user-change-password':
-      return [mutation.user.name];
-    case 'user-grant-role':
-    case 'user-revoke-role':
-      return [mutation.user, mutation.role];
-    case 'user-delete':
-    case 'role-add':
-    case 'role-delete':
-    case 'role-grant-permission':
-    case 'role-revoke-permission':
-      return [mutation.name];
-  }
 }

@@ -4,7 +4,7 @@ import type { AuthMutation, AuthState } from '../../../base/model/changes.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import { authDifference } from './auth-difference.ts';
-import { AUTH_SUBJECT, roleSubject, subjectOf } from './auth-subject.ts';
+import { AUTH_SUBJECT, nameText, roleSubject, subjectOf, userSubject } from './auth-subject.ts';
 import type { AuthWriter } from './auth-writer.ts';
 
 /*
@@ -73,13 +73,18 @@ export async function settleAtStart({
  */
 export async function settleSubjects(
   subjects: ReadonlySet<string>,
-  { client, auth, wanted, retry }: SettleHeldOptions,
+  { client, auth, wanted: source, retry }: SettleHeldOptions,
 ): Promise<void> {
   const current = await retry('read users and roles', () => readAuth(client));
+  const wanted = auth.target(current, source, current);
+  const shared = [...current.users.keys(), ...source.users.keys()]
+    .filter(name => auth.scope?.isShared(name, current, source))
+    .map(name => userSubject(nameText(name)));
   const changes = authDifference({ ...current, enabled: !wanted.enabled }, wanted, current);
   // Enable or disable auth last, so that users already match the source when they log in.
   const isAuth = (subject: string): number => Number(subject === AUTH_SUBJECT);
   for (const subject of [...subjects].toSorted((a, b) => isAuth(a) - isAuth(b))) {
+    if (shared.includes(subject)) continue;
     const subjectChanges = changes.filter(change => isAbout(change, subject));
     await retry('change users and roles', () => auth.reapply(subject, subjectChanges, wanted));
   }

@@ -249,6 +249,11 @@ export class LeaseKeeper {
     return (await this.#fetchTtl(id)) === this.#wantedTtl(sourceTtl);
   }
 
+  /** Like `isLongEnough`, for the TTL that the destination reports. */
+  async hasLongEnoughTtl(id: bigint, sourceTtl: number): Promise<boolean> {
+    return this.isLongEnough(await this.#fetchTtl(id), sourceTtl);
+  }
+
   /** Returns true if `ttl` at the destination is at least the TTL that `sourceTtl` maps to. */
   isLongEnough(ttl: number, sourceTtl: number): boolean {
     return ttl >= this.#wantedTtl(sourceTtl);

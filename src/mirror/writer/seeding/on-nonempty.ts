@@ -63,6 +63,7 @@ export async function planClaim(
     filter: filterHash(filter),
     skipsAuth: !replicatesAuth || (lacksAuth && isSourceGone),
     keepsForeign: onNonempty === 'merge' || keepsForeign(found, mode),
+    followsFailback: found?.followsFailback === true || found?.savedRevision !== undefined,
     seeding,
   };
 }

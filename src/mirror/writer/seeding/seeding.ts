@@ -3,16 +3,23 @@ import { NEW_AUTH_STATE } from '../../../base/model/auth.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
 import type { Position } from '../../../base/model/position.ts';
+import { inParallel } from '../../../base/util/in-parallel.ts';
 import type { Checkpoint, SeedingMark } from '../../../checkpoint/types.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { readAuth } from '../../../etcd/client/read-auth.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
-import { authDifference } from '../auth/auth-difference.ts';
+import { authDifference, withPasswordsOf } from '../auth/auth-difference.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import { type ConfirmedState, leasedKeys, leaseIdsOf } from '../leases/lease-recovery.ts';
 import { LeaseScope } from '../leases/lease-scope.ts';
-import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from '../ownership.ts';
+import {
+  deletedByFailback,
+  foreignAuth,
+  isSessionLease,
+  type Ownership,
+  ownershipOf,
+} from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
 import { type DifferenceChunk, difference } from '../planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, splitOps } from '../planner/key-op.ts';
@@ -25,6 +32,7 @@ import { chooseBase, NO_KEY } from './seeding-base.ts';
 import { UnsavedWrites, unsavedWriteError } from './unsaved-writes.ts';
 
 const GRANTS_AT_ONCE = 1_000;
+const LOOKUPS_IN_FLIGHT = 64;
 /** The state file's mapped memory is released after this many chunks, of up to 1 MiB each. */
 const CHUNKS_PER_RELEASE = 48;
 /**
@@ -102,6 +110,8 @@ export class Seeding {
   readonly #target: SeedingTarget;
   /** Leases whose TTL differs in the snapshot. etcd cannot change a TTL, so they are recreated. */
   readonly #changedLeases = new Set<bigint>();
+  /** Leases that the destination has with an unknown TTL, and their TTLs at the source. */
+  readonly #unknownLeases: [id: bigint, ttl: number][] = [];
   /** The destination revisions that this pair has written, but that no state reflects. */
   #recentRevisions: ReadonlySet<number> = new Set();
   /** The leases of the keys that were found with such a revision. */
@@ -224,6 +234,20 @@ export class Seeding {
       if (missing.size >= GRANTS_AT_ONCE) await grant();
     }
     await grant();
+    await this.#findShortLeases();
+  }
+
+  /**
+   * Clients of the destination may have granted a lease without --lease-ttl-floor: before a failback,
+   * or after a promotion that was taken back.
+   */
+  async #findShortLeases(): Promise<void> {
+    const { leases } = this.#destination;
+    await inParallel(this.#unknownLeases.splice(0), LOOKUPS_IN_FLIGHT, async ([id, ttl]) => {
+      const isRight = () => leases.hasLongEnoughTtl(id, ttl);
+      if (!(await this.#options.commits.retry('look up a lease', isRight)))
+        this.#changedLeases.add(id);
+    });
   }
 
   #adoptLease(id: bigint, ttl: number, isNeeded: boolean): void {
@@ -233,8 +257,7 @@ export class Seeding {
     leases.markInUse(id);
     const before = this.#destinationState?.getLease(id);
     if (before !== undefined && !leases.isSameTtl(before.ttl, ttl)) this.#changedLeases.add(id);
-    // In a failback, the destination's own clients granted the lease, without --lease-ttl-floor.
-    if (this.#options.commits.checkpoint?.savedRevision !== undefined) this.#changedLeases.add(id);
+    if (this.#destinationState === undefined) this.#unknownLeases.push([id, ttl]);
   }
 
   /**
@@ -495,15 +518,22 @@ export class Seeding {
     const { auth, client, filter, logger } = this.#destination;
     const { commits } = this.#options;
     if (auth === undefined) return;
-    const wanted = renamedAuth(this.#target.state.auth, filter);
+    const source = renamedAuth(this.#target.state.auth, filter);
     const owned = this.#authBefore ?? this.#replicatedState?.auth ?? NEW_AUTH_STATE;
-    const existing = this.#authBefore ?? {
+    const read = async (): Promise<AuthState> => ({
       ...(await commits.retry('read users and roles', () => readAuth(client))),
       // The destination's `enabled` is not read. Auth is disabled only if an earlier source state
       // had it enabled; otherwise etcd-syncer did not enable it, and leaves it alone.
-      enabled: owned.enabled && !wanted.enabled,
-    };
-    const changes = authDifference(existing, wanted, owned);
+      enabled: owned.enabled && (this.#authBefore !== undefined || !source.enabled),
+    });
+    // No earlier state of the source tells what the destination has outside the pair's scope.
+    const known = auth.scope?.isLimited ? undefined : this.#authBefore;
+    const existing = known ?? withPasswordsOf(await read(), this.#authBefore?.users ?? new Map());
+    // A failback has saved the destination's users and roles, and its plan has named those to go.
+    const isFailback = commits.checkpoint?.savedRevision !== undefined;
+    const deletable = isFailback ? deletedByFailback(source, existing, auth.rules) : owned;
+    const wanted = auth.target(existing, source, deletable);
+    const changes = authDifference(existing, wanted, deletable);
     for (const change of changes) {
       // A user of that name may already exist at the destination. Passing the wanted state makes
       // AuthWriter revoke any extra roles that it has.
@@ -511,8 +541,8 @@ export class Seeding {
       await commits.retry('change users and roles', () => auth.apply(change, after));
     }
     await commits.retry('compare users and roles', () => auth.check(wanted));
-    const { users } = foreignAuth(existing, wanted, owned);
-    if (users.length > 0) {
+    const { users } = foreignAuth(existing, source, deletable);
+    if (users.length > 0 && !auth.scope?.sharesUsers) {
       logger.warn(
         { users: users.map(name => Buffer.from(name, 'latin1').toString('utf8')) },
         'the destination has users that the source does not have: keeping them',

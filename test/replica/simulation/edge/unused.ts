@@ -19,6 +19,15 @@ export const resolver = { problems: [], resolve: async (host: string) => [host] 
 export const grpcTarget = (hostAndPort: string): string => hostAndPort;
 export const watchNames = nothing;
 
+export class ClientWrites {
+  readonly [Symbol.dispose] = nothing;
+}
+
+export class WorkspaceWatch {
+  readonly status = { free_bytes: 2 ** 40, seconds: 0 };
+  readonly start = nothing;
+}
+
 /** Of node:tls. No URL has TLS, so no failure has a TLS diagnosis. */
 export class Server {}
 export const createSecureContext = nothing;

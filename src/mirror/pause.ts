@@ -1,8 +1,8 @@
 import { existsSync } from 'node:fs';
-import { isAboutSource } from '../base/errors/error-codes.ts';
-import { errorText, type SyncerError } from '../base/errors/errors.ts';
+import { errorText, isDiskFull, type SyncerError } from '../base/errors/errors.ts';
 import { backoffMs } from '../base/util/backoff.ts';
-import { withTimeout } from '../base/util/pause.ts';
+import { freeBytes } from '../base/util/files.ts';
+import { pause, withTimeout } from '../base/util/pause.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { State } from '../storage/state/state.ts';
@@ -11,57 +11,72 @@ import { LeaseHold } from './guards/lease-hold.ts';
 /** Exponential back-off between attempts, similar to a supervisor's. */
 const BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
 
-interface SourceFailuresOptions {
-  /** Returns true if a promotion is waiting for replication to start again. */
-  readonly isPromotionWaiting: () => boolean;
-  /** Called when the process stays up without replicating. */
-  readonly onWaiting: () => void;
-}
+const SPACE_POLL_MS = 1_000;
+/** Enough to open the log and the state, and to trim the log once its entries are written. */
+const MIN_FREE_BYTES = 16 * 1024 ** 2;
 
 /**
- * Keeps leased keys at the destination from expiring after a source error has stopped replication.
- * Their owners still talk to the source, so only etcd-syncer renews those leases.
+ * Keeps leased keys at the destination from expiring after an error has stopped replication. Their
+ * owners still talk to the source, so only etcd-syncer renews those leases.
  *
- * Normally the process renews the leases and exits, so each restart by a supervisor renews them
- * again. With a ZooKeeper source, the leased keys are a service registry that clients already read
- * at the destination. It must not depend on a supervisor, so the process stays up for as long as
- * there are leased keys.
+ * After an error at the source, the process normally renews the leases and exits, so each restart by
+ * a supervisor renews them again. With a ZooKeeper source, the leased keys are a service registry
+ * that clients already read at the destination. It must not depend on a supervisor, so the process
+ * stays up for as long as there are leased keys. It also stays up while its disk is full.
  */
-export class SourceFailures {
+export class Pause {
   readonly #context: ModeContext;
-  readonly #options: SourceFailuresOptions;
+  readonly #isPromotionWaiting: () => boolean;
   #failures = 0;
   #resumedMs = 0;
 
-  constructor(context: ModeContext, options: SourceFailuresOptions) {
+  constructor(context: ModeContext, isPromotionWaiting: () => boolean) {
     this.#context = context;
-    this.#options = options;
+    this.#isPromotionWaiting = isPromotionWaiting;
   }
 
   /**
-   * Returns true if replication should start again, and false if the process should exit with the
-   * failure. The caller must hold the data directory's lock, and must have closed the state.
-   * Rejects if the process is asked to stop while it waits.
+   * Resolves when replication should start again, and rejects with `cause` if the process should
+   * exit. The state must be closed.
    */
-  async handle(failure: SyncerError): Promise<boolean> {
+  async wait(cause: SyncerError): Promise<void> {
+    if (isDiskFull(cause)) await this.#waitForSpace(cause);
+    else if (!(await this.#waitForSource(cause))) throw cause;
+    this.#resumedMs = performance.now();
+  }
+
+  async #waitForSpace(cause: SyncerError): Promise<void> {
     const { config, errors, logger, signal } = this.#context;
-    // SEAT_LEFT means that an operator removed the learner with `leave`, so replication has ended
-    // on purpose.
-    if (signal.aborted || !isAboutSource(failure.code) || failure.code === 'SEAT_LEFT')
-      return false;
+    errors.report(cause);
+    logger.warn('the disk is full: replication resumes once it has space');
+    const ended = new AbortController();
+    const hold = await this.#readLeases();
+    const holding = hold?.keepUntil(AbortSignal.any([signal, ended.signal]));
+    // Space that is used up again at once must not make the source resend its data over and over.
+    const dueMs = performance.now() + this.#nextDelayMs() - BACKOFF.firstMs;
+    const mayResume = async (): Promise<boolean> =>
+      performance.now() >= dueMs && (await freeBytes(config.dataDir.path)) >= MIN_FREE_BYTES;
+    try {
+      do {
+        await pause(SPACE_POLL_MS, signal);
+      } while (!(this.#isPromotionWaiting() || (await mayResume())));
+    } finally {
+      ended.abort();
+      await holding;
+    }
+  }
+
+  async #waitForSource(cause: SyncerError): Promise<boolean> {
+    const { config, errors, logger, signal } = this.#context;
     const hold = await this.#readLeases();
     if (hold === undefined) return false;
     if (config.source !== 'zookeeper' || !hold.protectsKeys) {
       await hold.renewOnce(signal);
       return false;
     }
-    this.#options.onWaiting();
-    errors.report(failure);
+    errors.report(cause);
     logger.warn('replication has stopped; staying up to renew the leases of the sessions');
-    const mayResume = await this.#wait(hold, failure.code === 'SOURCE_HISTORY_DIVERGED');
-    signal.throwIfAborted();
-    this.#resumedMs = performance.now();
-    return mayResume;
+    return await this.#keep(hold, cause.code === 'SOURCE_HISTORY_DIVERGED');
   }
 
   /**
@@ -69,9 +84,8 @@ export class SourceFailures {
    * time to try the source again, unless its history has diverged, which only an operator can
    * resolve.
    */
-  async #wait(hold: LeaseHold, isDiverged: boolean): Promise<boolean> {
+  async #keep(hold: LeaseHold, isDiverged: boolean): Promise<boolean> {
     const { config, signal } = this.#context;
-    const { isPromotionWaiting } = this.#options;
     // `resync`, which an operator runs after a restore of the source, gives the checkpoint a new
     // `history`, or a `successor` if the cluster ID has changed.
     const history = (await config.dataDir.history.read()) ?? 0;
@@ -81,7 +95,7 @@ export class SourceFailures {
       // Under --ha, a divergence recorded in the checkpoint halts the election. Stop waiting here,
       // and wait with the other instances instead.
       const isHalted = config.ha && isDiverged && checkpoint.diverged !== undefined;
-      return isResynced || isHalted || isPromotionWaiting();
+      return isResynced || isHalted || this.#isPromotionWaiting();
     };
     // Under --ha, the instance must rejoin the others even if the divergence could not be recorded.
     const until = isDiverged && !config.ha ? signal : withTimeout(signal, this.#nextDelayMs());

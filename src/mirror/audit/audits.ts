@@ -1,0 +1,85 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { pause } from '../../base/util/pause.ts';
+import { checkpointKey } from '../../checkpoint/checkpoint.ts';
+import type { RunContext } from '../../config/context.ts';
+import type { Phase } from '../../server/status/phase.ts';
+import type { Status } from '../../server/status/status.ts';
+import type { LocalState } from '../../storage/data-dir/storage.ts';
+import type { Destination } from '../pipeline/destination.ts';
+import type { SourceStream } from '../source/stream.ts';
+import { KeyAudit } from './key-audit.ts';
+import { KeySurvey } from './key-survey.ts';
+
+const ROUND_MS = 2_000;
+/** The verdict is a warning until the first round, so that is not left waiting. */
+const NOT_READY_MS = 50;
+
+interface AuditedPipeline {
+  readonly storage: LocalState;
+  readonly destination: Destination;
+  readonly source: Pick<SourceStream, 'identity'>;
+  readonly phase: Phase;
+  readonly isReady: boolean;
+  readonly isFrozen: boolean;
+  readonly endSignal: AbortSignal;
+}
+
+/** Gathers the evidence about keys that a good verdict needs, for as long as a pipeline writes. */
+export class Audits {
+  readonly #context: RunContext;
+  readonly #pipeline: AuditedPipeline;
+  readonly #audit: KeyAudit;
+  readonly #survey: KeySurvey;
+
+  constructor(context: RunContext, pipeline: AuditedPipeline) {
+    const { config, errors, logger } = context;
+    const { state } = pipeline.storage;
+    const prefix = utf8ToByteString(config.checkpointPrefix);
+    this.#context = context;
+    this.#pipeline = pipeline;
+    this.#survey = new KeySurvey(config);
+    this.#audit = new KeyAudit({
+      ...pipeline.destination,
+      checkpointKey: checkpointKey(prefix, pipeline.source.identity.clusterId),
+      states: { resolved: state, confirmed: state.confirmedReader },
+      isComparable: () => this.#isComparable,
+      report: error => errors.report(error),
+      logger,
+      signal: pipeline.endSignal,
+    });
+  }
+
+  get status(): Pick<Status, 'audit' | 'keys'> {
+    return this.#pipeline.isFrozen ? {} : { audit: this.#audit.status, keys: this.#survey.result };
+  }
+
+  noteOwn(revision: number): void {
+    this.#audit.noteOwn(revision);
+  }
+
+  /** Call it once the checkpoint is claimed. Never rejects. */
+  async run(): Promise<void> {
+    const { storage, endSignal } = this.#pipeline;
+    using audit = this.#audit;
+    try {
+      while (!this.#pipeline.isFrozen) {
+        while (!this.#isComparable) await pause(NOT_READY_MS, endSignal);
+        this.#survey.update(storage.state);
+        await audit.audit();
+        await pause(ROUND_MS, endSignal);
+      }
+    } catch (error) {
+      if (!endSignal.aborted)
+        this.#context.logger.warn({ reason: errorText(error) }, 'stopped verifying the keys');
+    }
+  }
+
+  /** After a restart, the state first replays the entries that the destination already has. */
+  get #isComparable(): boolean {
+    const { destination, storage, phase, isReady, isFrozen, endSignal } = this.#pipeline;
+    const { consistent, checkpoint } = destination.writer;
+    if (endSignal.aborted || isFrozen || !isReady || phase !== 'replicating') return false;
+    return consistent && storage.state.resolved.index >= (checkpoint?.index ?? 0);
+  }
+}

@@ -1,0 +1,167 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { AuditMark } from '../../checkpoint/types.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
+import { join } from '../../etcd/paging/join.ts';
+import { targetPages } from '../../etcd/paging/key-pages.ts';
+import { type AuditStatus, describeChangedKeys } from '../../server/status/audit-status.ts';
+import { statePages } from '../writer/state-pages.ts';
+import type { DestinationWriter } from '../writer/writer.ts';
+import { ForeignWrites } from './foreign-writes.ts';
+import { type States, Suspects } from './suspects.ts';
+
+/** After a comparison of all keys, the next one waits this many times as long as it took. */
+const SCAN_PAUSE_FACTOR = 10;
+const EXAMPLES = 3;
+const START = '' as ByteString;
+/** Stored while keys differ, so that the next process finds them again. */
+const COMPARE_ALL: AuditMark = { revision: 0, version: 0 };
+
+export interface KeyAuditOptions {
+  readonly client: EtcdClient;
+  readonly filter: KeyFilter;
+  readonly checkpointKey: ByteString;
+  readonly states: States;
+  readonly writer: Pick<DestinationWriter, 'checkpoint' | 'setAudited' | 'refreshCheckpoint'>;
+  /** True while the destination should equal the states: it is seeded, and not being promoted. */
+  readonly isComparable: () => boolean;
+  readonly report: (error: SyncerError) => void;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Verifies continuously that nobody else has changed a replicated key at the destination. It asks
+ * which keys others have written, and compares those with the local state. If their writes have been
+ * compacted, it compares all keys. It never reads the source, and repairs nothing.
+ */
+export class KeyAudit implements Disposable {
+  readonly #options: KeyAuditOptions;
+  readonly #writes: ForeignWrites;
+  readonly #suspects: Suspects;
+  /** The writes up to it have been examined. */
+  #mark: AuditMark | undefined;
+  #needsScan = false;
+  #scanDueMs = 0;
+  #verifiedMs: number | undefined;
+  #differing: readonly ByteString[] = [];
+  #failure: string | undefined;
+
+  constructor(options: KeyAuditOptions) {
+    this.#options = options;
+    this.#writes = new ForeignWrites(options.client, options.filter.destinationPrefixes);
+    this.#suspects = new Suspects(options.filter, options.states);
+  }
+
+  get status(): AuditStatus {
+    const verifiedMs = this.#verifiedMs;
+    return {
+      seconds: verifiedMs === undefined ? undefined : (performance.now() - verifiedMs) / 1_000,
+      changed_keys: this.#differing.length,
+      examples: this.#differing.slice(0, EXAMPLES).map(key => fromByteString(key).toString()),
+      comparing_all: this.#needsScan,
+      failure: this.#failure,
+    };
+  }
+
+  noteOwn(revision: number): void {
+    this.#writes.noteOwn(revision);
+  }
+
+  [Symbol.dispose](): void {
+    this.#writes[Symbol.dispose]();
+  }
+
+  /** Examines the writes since the last call. Never rejects. */
+  async audit(): Promise<void> {
+    const { isComparable, logger, signal } = this.#options;
+    if (signal.aborted || !isComparable()) return;
+    try {
+      await this.#round();
+      this.#failure = undefined;
+    } catch (error) {
+      this.#failure = errorText(error);
+      logger.debug({ reason: this.#failure }, "could not verify the destination's keys");
+    }
+  }
+
+  async #round(): Promise<void> {
+    const { writer, signal } = this.#options;
+    const startedMs = performance.now();
+    const { created, current } = await this.#readMarks();
+    const from = this.#mark ?? writer.checkpoint?.audited ?? created;
+    if (current.version === 0 || current.version < from.version) {
+      // The destination was rolled back or emptied, which the writer diagnoses.
+      writer.refreshCheckpoint();
+      throw new Error('the checkpoint has been deleted or rolled back');
+    }
+    const add = (key: ByteString): void => this.#suspects.add(key);
+    if (from.revision === 0 || !(await this.#writes.between(from, current, add, signal)))
+      this.#needsScan = true;
+    this.#mark = current;
+    if (this.#needsScan && this.#suspects.isEmpty) await this.#scan();
+    await this.#compareSuspects();
+    this.#needsScan ||= this.#suspects.hasOverflowed;
+    this.#suspects.hasOverflowed = false;
+    this.#publish(current, startedMs);
+  }
+
+  async #readMarks(): Promise<Record<'created' | 'current', AuditMark>> {
+    const { client, checkpointKey } = this.#options;
+    const { header, kvs } = await client.range({
+      key: fromByteString(checkpointKey),
+      keys_only: true,
+    });
+    const [kv] = kvs ?? [];
+    return {
+      created: { revision: toNumber(kv?.create_revision), version: 1 },
+      current: { revision: toNumber(header?.revision), version: toNumber(kv?.version) },
+    };
+  }
+
+  /** Differences may be writes in flight, so they only become suspects. */
+  async #scan(): Promise<void> {
+    const { client, filter, states, isComparable, logger, signal } = this.#options;
+    const startedMs = performance.now();
+    if (startedMs < this.#scanDueMs) return;
+    logger.info("comparing all keys, because other clients' writes at the destination are unknown");
+    const retry = <T>(_what: string, attempt: () => Promise<T>): Promise<T> => attempt();
+    const actual = targetPages({ client, filter, after: START, keysOnly: false, retry });
+    let pageMs = startedMs;
+    for await (const { rows } of join(statePages(states.confirmed, filter, START), actual)) {
+      if (!isComparable()) return;
+      for (const { key, source, destination } of rows)
+        if (source && this.#suspects.isChanged(source, destination)) this.#suspects.add(key);
+      // Replication keeps at least half of the process and of the link.
+      await pause(performance.now() - pageMs, signal);
+      pageMs = performance.now();
+    }
+    this.#needsScan = false;
+    this.#scanDueMs = pageMs + SCAN_PAUSE_FACTOR * (pageMs - startedMs);
+  }
+
+  async #compareSuspects(): Promise<void> {
+    const { client, isComparable, signal } = this.#options;
+    for (const key of this.#suspects.due()) {
+      const [kv] = (await client.range({ key: fromByteString(key) })).kvs ?? [];
+      if (signal.aborted || !isComparable()) return;
+      const found = kv && { value: kv.value ?? EMPTY_BYTES, lease: toBigInt(kv.lease) };
+      this.#suspects.compare(key, found);
+    }
+  }
+
+  #publish(current: AuditMark, startedMs: number): void {
+    const { writer, report } = this.#options;
+    const { differing, isSettled } = this.#suspects;
+    const isNew = differing.length > 0 && this.#differing.length === 0;
+    this.#differing = differing;
+    if (isSettled && !this.#needsScan) this.#verifiedMs = startedMs;
+    if (differing.length > 0 || this.#needsScan) writer.setAudited(COMPARE_ALL);
+    else if (isSettled) writer.setAudited(current);
+    if (isNew) report(new SyncerError('CHECK_DIFFERENT', describeChangedKeys(this.status)));
+  }
+}

@@ -1,0 +1,61 @@
+import { type ByteString, prefixEnd, utf8ToByteString } from '../../base/model/bytes.ts';
+import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
+import type { Status } from '../../server/status/status.ts';
+import { unmatchedPrefixes } from '../source/unmatched-prefixes.ts';
+
+const KUBERNETES_PREFIX = '/registry/' as ByteString;
+/** Begins each object that an API server stores, whatever its --etcd-prefix. */
+const KUBERNETES_MAGIC = 'k8s\0';
+/** How many excluded keys are passed in search of a replicated one. */
+const MAX_SKIPPED = 1_000;
+
+type Keys = Pick<StateReader, 'scanKeys'>;
+
+/** Says what kind of keys the pair replicates, from the first key under each prefix. */
+export class KeySurvey {
+  /** undefined until the first update. */
+  result: Status['keys'];
+  readonly #config: FilterConfig;
+  readonly #filter: KeyFilter;
+  /** A prefix of locks or registrations may be empty for a while, so one match is enough. */
+  readonly #matched = new Set<ByteString>();
+
+  constructor(config: FilterConfig) {
+    this.#config = config;
+    this.#filter = keyFilterOf(config);
+  }
+
+  update(state: Keys): void {
+    const prefixes = this.#config.prefix.filter(prefix => prefix !== '').map(utf8ToByteString);
+    let isKubernetes = this.#firstUnder(KUBERNETES_PREFIX, state) !== undefined;
+    for (const prefix of prefixes.length > 0 ? prefixes : this.#filter.sourcePrefixes) {
+      const first = this.#firstUnder(prefix, state);
+      if (first !== undefined) this.#matched.add(prefix);
+      isKubernetes ||=
+        Buffer.from(first?.value.subarray(0, 4) ?? []).toString() === KUBERNETES_MAGIC;
+    }
+    const unmatched = prefixes.filter(prefix => !this.#matched.has(prefix));
+    // One empty prefix among several may be waiting for its keys. A wildcard is a mistake.
+    const faulty =
+      unmatched.length === prefixes.length
+        ? unmatched
+        : unmatched.filter(prefix => prefix.includes('*'));
+    const [text] = unmatchedPrefixes(this.#config, prefix => !faulty.includes(prefix));
+    this.result = { kubernetes: isKubernetes, unmatched: faulty.length > 0 ? text : undefined };
+  }
+
+  #firstUnder(prefix: ByteString, state: Keys): KeyRecord | undefined {
+    if (!this.#filter.overlapsPrefixes(prefix) || this.#filter.isExcluded(prefix)) return undefined;
+    const narrower = this.#filter.sourcePrefixes.filter(each => each.startsWith(prefix));
+    for (const start of narrower.length > 0 ? narrower : [prefix]) {
+      let skipped = 0;
+      for (const [key, record] of state.scanKeys(start, prefixEnd(start))) {
+        skipped += 1;
+        if (this.#filter.map(key) !== undefined || skipped > MAX_SKIPPED) return record;
+      }
+    }
+    return undefined;
+  }
+}

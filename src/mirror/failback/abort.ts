@@ -1,0 +1,64 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
+import { ClusterReader } from './cluster-reader.ts';
+import { removeOwnLearners } from './learners.ts';
+import { FAILBACK_WRITER } from './plan.ts';
+
+const NO_END = '' as ByteString;
+const SIDES = ['source', 'destination'] as const;
+
+/** Holds the checkpoint that a failback has replaced, for as long as it may be aborted. */
+export function replacedKey(checkpoint: ByteString): ByteString {
+  return `${checkpoint}/replaced` as ByteString;
+}
+
+/**
+ * Withdraws the permission to overwrite the old source, and returns that cluster's ID. It works
+ * without the promoted cluster, whose loss is one reason to abort. Throws FAILBACK_REFUSED if there
+ * is no such permission, or the reverse direction has begun to use it.
+ */
+export async function abortFailback(context: Context): Promise<bigint> {
+  const prefix = utf8ToByteString(context.config.checkpointPrefix);
+  using reader = new ClusterReader(context);
+  const clusters = await Promise.all(SIDES.map(side => reader.readIfReachable(side)));
+  const at = clusters.findIndex(each => each?.checkpoints.some(isUnseeded));
+  const [side, old, promoted] = [SIDES[at], clusters[at], clusters[1 - at]];
+  const permission = old?.checkpoints.find(isUnseeded);
+  if (side === undefined || old === undefined || permission === undefined) {
+    const where = clusters.includes(undefined) ? ' at the cluster that responds' : '';
+    const text = `no failback is in progress${where}. To stop one that is still saving the old source, interrupt its command`;
+    throw new SyncerError('FAILBACK_REFUSED', text);
+  }
+  if (!(await restore(await reader.client(side), checkpointKey(prefix, permission.clusterId)))) {
+    const text = `it is too late to abort: cluster ${old.clusterId.toString(16)} is being overwritten. Its data is in the folder failback-TIME of the data directory`;
+    throw new SyncerError('FAILBACK_REFUSED', text);
+  }
+  if (promoted?.clusterId === permission.clusterId) {
+    const source = await reader.client(side === 'source' ? 'destination' : 'source');
+    const destination = await reader.client(side);
+    await removeOwnLearners(context.config, { source, sourceId: promoted.clusterId, destination });
+  }
+  return old.clusterId;
+}
+
+function isUnseeded({ savedRevision }: { readonly savedRevision?: number | undefined }): boolean {
+  return savedRevision !== undefined;
+}
+
+/** Returns false if the reverse direction has claimed the checkpoint. */
+async function restore(client: EtcdClient, key: ByteString): Promise<boolean> {
+  const { checkpoint, version } = await readCheckpoint(client, key);
+  if (checkpoint?.writer !== FAILBACK_WRITER) return false;
+  const replaced = (await client.range({ key: fromByteString(replacedKey(key)) })).kvs?.[0]?.value;
+  const txn = new Writer(1024);
+  writeVersionCompare(txn, key, version);
+  if (replaced) writePutOp(txn, key, replaced, 0n);
+  else writeDeleteOp(txn, key, NO_END);
+  writeDeleteOp(txn, replacedKey(key), NO_END);
+  return (await client.txn(txn.finish())).succeeded === true;
+}

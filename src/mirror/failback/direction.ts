@@ -1,0 +1,270 @@
+import { rm } from 'node:fs/promises';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { pause } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { type ClusterCheckpoints, isActive } from '../../checkpoint/upstream.ts';
+import type { Config } from '../../config/options.ts';
+import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import type { Status } from '../../server/status/status.ts';
+import { emptyDataDir, FormerState } from '../../storage/data-dir/former-state.ts';
+import type { StoredDirection } from '../../storage/data-dir/stored-direction.ts';
+import { isFailback } from '../guards/refuse-reversed.ts';
+import { findInstance } from '../promote/standby-only/find-instance.ts';
+import { readRecord } from '../promote/standby-only/record.ts';
+import { ClusterReader, opposite } from './cluster-reader.ts';
+import { checkpointBetween, FAILBACK_WRITER, hasReplaced, type Sides } from './plan.ts';
+import { canReverse, isStoredReversed, reverseConfig } from './reverse-options.ts';
+
+const POLL_MS = 1_000;
+
+interface ResolveOptions {
+  readonly mayDiscardData: boolean;
+  /** Runs work that waits for a cluster. A promotion may abort its signal. */
+  readonly wait: <T>(work: (signal: AbortSignal) => Promise<T>) => Promise<T>;
+}
+
+/**
+ * The direction in which a mirror replicates. The options name a pair of clusters, and their
+ * checkpoints say which is the source: a failback makes it the other one. The data directory
+ * remembers the answer, for commands and for when a cluster is down.
+ */
+export class Direction {
+  /** Its `config` is the current direction's, and its `signal` is also aborted when that ends. */
+  readonly context: ModeContext;
+  readonly #configured: ModeContext;
+  #config: Config;
+  #isReversed = false;
+  #stored: StoredDirection | undefined;
+  #turn = new AbortController();
+  #signal: AbortSignal;
+  /** True from a failback until the reverse direction has claimed its checkpoint. */
+  #isPending = false;
+  /** Set once another service has been found to run the reverse direction. */
+  #isServedElsewhere = false;
+
+  constructor(configured: ModeContext) {
+    this.#configured = configured;
+    this.#config = configured.config;
+    this.#signal = configured.signal;
+    this.context = Object.defineProperties(
+      { ...configured },
+      { config: { get: () => this.#config }, signal: { get: () => this.#signal } },
+    );
+  }
+
+  get isStopping(): boolean {
+    return this.#configured.signal.aborted;
+  }
+
+  /** True from a change of direction until the next `resolve`. */
+  get hasTurned(): boolean {
+    return this.#turn.signal.aborted;
+  }
+
+  get status(): Status['direction'] {
+    const stored = this.#stored;
+    return stored && { source: stored.sourceId.toString(16), reversed: this.#isReversed };
+  }
+
+  /** Why nothing can be promoted, if the reverse direction has not begun to overwrite the old source. */
+  get unstartedFailback(): SyncerError | undefined {
+    const text =
+      'a failback has not begun to overwrite the old source, which still has all its data. If the promoted cluster is lost, run `etcd-syncer failback --abort`, and move the clients to the old source';
+    return this.#isPending ? new SyncerError('FAILBACK_UNDER_WAY', text) : undefined;
+  }
+
+  /** Finds the current direction, and empties a data directory that still holds the other one. */
+  async resolve({ mayDiscardData, wait }: ResolveOptions): Promise<void> {
+    const { config, signal } = this.#configured;
+    const { hasTurned } = this;
+    this.#turn = new AbortController();
+    this.#signal = AbortSignal.any([signal, this.#turn.signal]);
+    if (!canReverse(config)) return;
+    this.#stored = await this.#readStored();
+    this.#use(isStoredReversed(config, this.#stored));
+    if (!mayDiscardData) return;
+    using reader = new ClusterReader(this.#configured);
+    const sides = await this.#readAtStart(reader, hasTurned, wait);
+    if (sides === undefined) return;
+    const isReversed = await this.#decide(reader, sides);
+    const current = isReversed ? opposite(sides) : sides;
+    const checkpoint = checkpointBetween(current.source, current.destination);
+    const hasFailedBack = hasReplaced(current);
+    this.#isPending = isPending(checkpoint);
+    const wasAborted = this.#stored !== undefined && checkpoint?.promoted !== undefined;
+    if (hasFailedBack || wasAborted) await this.#discardOtherDirection(current);
+    await this.#store(isReversed, hasFailedBack ? current.source.clusterId : undefined);
+    this.#use(isReversed, hasFailedBack);
+  }
+
+  /** While a failback may begin or be aborted, polls the clusters until the result is disposed of. */
+  watch(isPromoted: () => boolean): AsyncDisposable {
+    const stopped = new AbortController();
+    const polling = this.#poll(isPromoted, stopped.signal);
+    return {
+      [Symbol.asyncDispose]: async () => {
+        stopped.abort();
+        await polling;
+      },
+    };
+  }
+
+  /** Asks the clusters at once, if a change of direction may explain an error. */
+  async checkAfter({ code }: SyncerError): Promise<void> {
+    const { config, signal } = this.#configured;
+    // With --after-promote the process stays up, and `watch` follows.
+    const wouldExit = code === 'DEST_PROMOTED' && !config.afterPromote;
+    if (!canReverse(config) || !(this.#isPending || wouldExit)) return;
+    using reader = new ClusterReader(this.#configured);
+    await this.#check(reader, signal);
+  }
+
+  async #poll(isPromoted: () => boolean, signal: AbortSignal): Promise<void> {
+    if (!canReverse(this.#configured.config)) return;
+    using reader = new ClusterReader(this.#configured);
+    for (let delayMs = POLL_MS; !signal.aborted; ) {
+      // It rejects only when the signal is aborted.
+      await pause(delayMs, signal).catch(() => undefined);
+      if (signal.aborted || this.hasTurned || !(this.#isPending || isPromoted())) continue;
+      const failure = await this.#check(reader, signal);
+      delayMs = failure?.code.endsWith('UNAUTHORISED') ? LOGIN_RETRY_MS : POLL_MS;
+    }
+  }
+
+  /** Returns the error if a cluster could not be read. Replication and the old source's monitor report it. */
+  async #check(reader: ClusterReader, signal: AbortSignal): Promise<SyncerError | undefined> {
+    const { logger } = this.#configured;
+    const [turn, wasReversed] = [this.#turn, this.#isReversed];
+    try {
+      const sides = await orAborted(reader.readBoth(), signal);
+      const { source, destination } = wasReversed ? opposite(sides) : sides;
+      const isReversed = await orAborted(this.#decide(reader, sides), signal);
+      if (turn !== this.#turn || wasReversed !== this.#isReversed) return undefined;
+      if (isReversed === wasReversed) {
+        this.#isPending = isPending(checkpointBetween(source, destination));
+        return undefined;
+      }
+      logger.info('a failback has changed the direction of replication');
+      turn.abort(new SyncerError('INTERRUPTED', 'a failback has changed the direction'));
+      return undefined;
+    } catch (error) {
+      logger.debug({ reason: errorText(error) }, 'could not check for a failback');
+      return toSyncerError(error);
+    }
+  }
+
+  /**
+   * Returns the clusters as the options name them, or undefined if the direction can stay as it is.
+   * A start that has data does not depend on the source, which a failover may have to do without.
+   */
+  async #readAtStart(
+    reader: ClusterReader,
+    hasTurned: boolean,
+    wait: ResolveOptions['wait'],
+  ): Promise<Sides | undefined> {
+    const { config, logger, errors, signal } = this.#configured;
+    const storedId = await config.dataDir.clusterId();
+    const read = (side: keyof Sides) => orAborted(reader.readIfReachable(side), signal);
+    const destination = await read(this.#isReversed ? 'source' : 'destination');
+    const own = destination?.checkpoints.find(({ clusterId }) => clusterId === storedId);
+    const isNewPair = destination?.checkpoints.length === 0 && this.#stored === undefined;
+    this.#isPending = isPending(own);
+    if (!hasTurned && (own !== undefined || isNewPair)) return undefined;
+    const source = await read(this.#isReversed ? 'destination' : 'source');
+    if (source !== undefined && destination !== undefined)
+      return this.#isReversed ? opposite({ source, destination }) : { source, destination };
+    this.#isPending = destination?.checkpoints.some(isPending) === true;
+    if (!hasTurned && !holdsOtherDirection(storedId, source, destination)) return undefined;
+    const onRetry = (error: SyncerError): void => void errors.record(error);
+    const what = 'confirm the failback at both clusters';
+    return await wait(until =>
+      orAborted(
+        retry(() => reader.readBoth(), { logger, signal: until, what, onRetry }),
+        until,
+      ),
+    );
+  }
+
+  /** Returns true if this process should replicate against the order of its options. */
+  async #decide(reader: ClusterReader, sides: Sides): Promise<boolean> {
+    if (!hasReplaced(opposite(sides)) || this.#isServedElsewhere) return false;
+    const { config, logger, signal } = this.#configured;
+    const reverse = checkpointBetween(sides.destination, sides.source);
+    const isUnused = reverse === undefined || isPending(reverse) || !isActive(reverse);
+    if (this.#isReversed || config.ha || isUnused) return true;
+    // Without an election, this process would lock out a service that was set up on another host.
+    const client = await reader.client('source');
+    const prefix = utf8ToByteString(config.checkpointPrefix);
+    const read = () => readRecord(client, prefix, sides.destination.clusterId);
+    const before = await read();
+    const name = await findInstance(before, { client, prefix, logger, signal });
+    this.#isServedElsewhere = name !== undefined || (await read()).version !== before.version;
+    if (this.#isServedElsewhere)
+      logger.warn({ name }, 'another etcd-syncer replicates in the reverse direction');
+    return !this.#isServedElsewhere;
+  }
+
+  /** Options that were swapped by mistake delete nothing, because no failback confirms them. */
+  async #discardOtherDirection({ destination }: Sides): Promise<void> {
+    const { config, logger } = this.#configured;
+    const { dataDir } = config;
+    if ((await dataDir.clusterId()) !== destination.clusterId) return;
+    // Neither state may be kept as a record of what was replicated to this destination.
+    await rm(dataDir.state, { recursive: true, force: true });
+    await new FormerState(dataDir).drop();
+    await emptyDataDir(dataDir);
+    logger.info('emptied the data directory, because a failback has reversed the direction');
+  }
+
+  async #readStored(): Promise<StoredDirection | undefined> {
+    const { config, logger } = this.#configured;
+    try {
+      return await config.dataDir.direction.read();
+    } catch (error) {
+      logger.warn({ reason: errorText(error) }, 'taking the direction from the clusters');
+      return undefined;
+    }
+  }
+
+  /** @param sourceId undefined unless a failback has led to this direction */
+  async #store(isReversed: boolean, sourceId: bigint | undefined): Promise<void> {
+    const { config } = this.#configured;
+    const { sourceEndpoints, destEndpoints } = isReversed ? reverseConfig(config) : config;
+    const next = sourceId === undefined ? undefined : { sourceId, sourceEndpoints, destEndpoints };
+    if (next !== undefined) await config.dataDir.direction.writeIfChanged(next);
+    else if (this.#stored !== undefined) await config.dataDir.direction.remove();
+    this.#stored = next;
+  }
+
+  #use(isReversed: boolean, hasFailedBack = this.#stored !== undefined): void {
+    const { config } = this.#configured;
+    this.#isReversed = isReversed;
+    // After a failback, no operator is there to add a learner to the new source.
+    const forward = hasFailedBack ? { ...config, join: config.source === 'raft' } : config;
+    this.#config = isReversed ? reverseConfig(config) : forward;
+  }
+}
+
+function isPending(checkpoint: Checkpoint | undefined): boolean {
+  return checkpoint?.writer === FAILBACK_WRITER;
+}
+
+/** True if the one cluster that responds suggests that a failback has reversed the local data's direction. */
+function holdsOtherDirection(
+  storedId: bigint | undefined,
+  source: ClusterCheckpoints | undefined,
+  destination: ClusterCheckpoints | undefined,
+): boolean {
+  if (storedId === undefined) return false;
+  if (destination !== undefined)
+    return destination.clusterId === storedId && destination.checkpoints.some(each => each.history);
+  return (
+    source !== undefined &&
+    source.clusterId !== storedId &&
+    isFailback({ clusterId: storedId }, source)
+  );
+}

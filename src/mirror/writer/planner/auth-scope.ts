@@ -1,0 +1,168 @@
+import { ROOT } from '../../../base/model/auth.ts';
+import { type ByteString, prefixEnd } from '../../../base/model/bytes.ts';
+import type { AuthState, Permission, Role, User } from '../../../base/model/changes.ts';
+import type { KeyFilter } from '../../../base/model/key-filter.ts';
+
+/** As a range's end, it means no upper bound. As its start, it is the smallest key. */
+const ZERO = '\0';
+const READWRITE = 2;
+
+/** The names of the users and roles to delete if the source lacks them. */
+export type Deletable = Readonly<Record<'users' | 'roles', Pick<ReadonlySet<ByteString>, 'has'>>>;
+
+/**
+ * Says which of the destination's permissions, roles and users belong to a pair, by the filter that
+ * maps its keys. Everything is in the destination's key names. Pure.
+ *
+ * - A pair without prefixes or renaming owns them all. So does one that copies a prefix under its own
+ *   name to a standby, because it copies every permission.
+ * - A pair that renames cannot have written a permission outside its destination prefix.
+ * - A failback writes into a former primary, which may still serve other prefixes. There, a pair with
+ *   prefixes owns only the permissions within them, and the users who have no other access.
+ */
+export class AuthScope {
+  readonly #filter: KeyFilter;
+  /** True in the last of the cases above. */
+  readonly sharesUsers: boolean;
+  /** False if the source's users and roles simply replace the destination's. */
+  readonly isLimited: boolean;
+
+  constructor(filter: KeyFilter, followsFailback: boolean) {
+    const hasPrefixes = [filter.sourcePrefixes, filter.destinationPrefixes].some(
+      prefixes => !prefixes.includes('' as ByteString),
+    );
+    this.#filter = filter;
+    this.sharesUsers = followsFailback && hasPrefixes;
+    this.isLimited = this.sharesUsers || filter.renames;
+  }
+
+  /**
+   * Returns the users and roles that the destination should have: the source's within the scope, and
+   * its own outside.
+   *
+   * @param existing as read from the destination
+   * @param source already renamed
+   * @param deletable as for `authDifference`. Others that the source lacks stay as they are
+   */
+  target(existing: AuthState, source: AuthState, deletable: Deletable): AuthState {
+    if (!this.isLimited) return source;
+    const roles = new Map<ByteString, Role>();
+    for (const name of new Set([...source.roles.keys(), ...existing.roles.keys()])) {
+      const [before, after] = [existing.roles.get(name), source.roles.get(name)];
+      const role =
+        after || deletable.roles.has(name) ? this.#targetRole(name, before, after) : before;
+      if (role !== undefined) roles.set(name, role);
+    }
+    if (!this.sharesUsers) return { ...source, roles };
+    const users = new Map<ByteString, User>();
+    for (const name of new Set([...source.users.keys(), ...existing.users.keys()])) {
+      const isKnown = source.users.has(name) || deletable.users.has(name);
+      const user = isKnown ? this.#targetUser(name, existing, source) : existing.users.get(name);
+      if (user !== undefined) users.set(name, user);
+    }
+    // Enabling or disabling auth would affect every tenant.
+    return { ...existing, roles, users };
+  }
+
+  /**
+   * True for a user with access both to the pair's keys and to others. Such a user is neither created
+   * nor deleted, and keeps the destination's password.
+   */
+  isShared(name: ByteString, existing: AuthState, source: AuthState): boolean {
+    const rolesAt = ({ users }: AuthState): readonly ByteString[] => users.get(name)?.roles ?? [];
+    const hasAccess = (role: ByteString): boolean =>
+      role === ROOT || this.#isInScope(role, existing, source);
+    const roles = [...rolesAt(existing), ...rolesAt(source).filter(hasAccess)];
+    const reachesOutside = (role: ByteString): boolean =>
+      role === ROOT || !this.#isWithin(existing.roles.get(role));
+    return this.sharesUsers && roles.some(hasAccess) && roles.some(reachesOutside);
+  }
+
+  #targetRole(name: ByteString, existing?: Role, source?: Role): Role | undefined {
+    if (name === ROOT) return this.sharesUsers ? existing : source;
+    const outside = existing?.permissions.filter(each => !this.#contains(each)) ?? [];
+    const copied = (source?.permissions ?? [])
+      .flatMap(each => (this.sharesUsers ? this.#partsWithin(each) : [each]))
+      // The permission that was cut down to the prefix on its way out is still there.
+      .filter(each => !outside.some(wider => covers(wider, each)));
+    const isOwned = existing?.permissions.some(each => this.#contains(each)) === true;
+    const isWanted = this.sharesUsers ? copied.length > 0 : source !== undefined;
+    const isKept =
+      existing !== undefined && (source !== undefined || (this.sharesUsers && !isOwned));
+    if (!isWanted && !isKept && outside.length === 0) return undefined;
+    const byKey = (a: Permission, b: Permission): number =>
+      Number(a.key > b.key) - Number(a.key < b.key);
+    return { name, permissions: [...outside, ...withoutDuplicates(copied)].sort(byKey) };
+  }
+
+  #targetUser(name: ByteString, existing: AuthState, source: AuthState): User | undefined {
+    const [before, after] = [existing.users.get(name), source.users.get(name)];
+    const isInScope = (role: ByteString): boolean => this.#isInScope(role, existing, source);
+    const isShared = this.isShared(name, existing, source);
+    // Granting or revoking a role with other permissions would change the access to other keys.
+    const isOwned = (role: ByteString): boolean =>
+      isInScope(role) && this.#isWithin(existing.roles.get(role));
+    const kept = before?.roles.filter(role => !isOwned(role)) ?? [];
+    const granted = after?.roles.filter(isOwned) ?? [];
+    const roles = [...kept, ...granted].sort();
+    if (before === undefined)
+      return after && granted.length > 0 && !isShared ? { ...after, roles } : undefined;
+    const belongs = [...before.roles, ...(after?.roles ?? [])].some(isInScope);
+    if (isShared || !belongs) return { ...before, roles };
+    return after && { ...after, roles };
+  }
+
+  /** True if a role gives access to some of the pair's keys, at either cluster. */
+  #isInScope(name: ByteString, existing: AuthState, source: AuthState): boolean {
+    const permissions = [existing, source].flatMap(each => each.roles.get(name)?.permissions ?? []);
+    return name !== ROOT && permissions.some(each => this.#partsWithin(each).length > 0);
+  }
+
+  #isWithin(role: Role | undefined): boolean {
+    return role?.permissions.every(each => this.#contains(each)) ?? true;
+  }
+
+  #contains(permission: Permission): boolean {
+    const [part] = this.#partsWithin(permission);
+    return part !== undefined && covers(part, permission);
+  }
+
+  /** Cuts a permission down to each destination prefix that it overlaps. */
+  #partsWithin(permission: Permission): Permission[] {
+    const filter = this.#filter;
+    const { key, rangeEnd } = permission;
+    return filter.destinationPrefixes.flatMap(prefix => {
+      if (key.startsWith(prefix) && this.sharesUsers && filter.isExcluded(filter.unmap(key)))
+        return [];
+      if (rangeEnd === '') return key.startsWith(prefix) ? [permission] : [];
+      const limit = prefixEnd(prefix) ?? (ZERO as ByteString);
+      const start = key < prefix ? prefix : key;
+      const end = endsBy(rangeEnd, limit) ? rangeEnd : limit;
+      const overlaps = start.startsWith(prefix) && (end === ZERO || start < end);
+      return overlaps ? [{ ...permission, key: start, rangeEnd: end }] : [];
+    });
+  }
+}
+
+function endsBy(end: ByteString, limit: ByteString): boolean {
+  return limit === ZERO || (end !== ZERO && end <= limit);
+}
+
+/** True if `wider` grants the same access to every key of `other`. */
+function covers(wider: Permission, other: Permission): boolean {
+  if (wider.permType !== other.permType) return false;
+  if (wider.rangeEnd === '') return other.rangeEnd === '' && wider.key === other.key;
+  const end = other.rangeEnd === '' ? (`${other.key}${ZERO}` as ByteString) : other.rangeEnd;
+  return wider.key <= other.key && endsBy(end, wider.rangeEnd);
+}
+
+/** etcd stores one permission for each range. Two that differ in type add up to both kinds of access. */
+function withoutDuplicates(permissions: readonly Permission[]): Permission[] {
+  const byRange = new Map<string, Permission>();
+  for (const each of permissions) {
+    const range = JSON.stringify([each.key, each.rangeEnd]);
+    const { permType = each.permType } = byRange.get(range) ?? {};
+    byRange.set(range, permType === each.permType ? each : { ...each, permType: READWRITE });
+  }
+  return [...byRange.values()];
+}
