@@ -3,10 +3,12 @@ import {
   Option as CommanderOption,
   InvalidArgumentError,
 } from 'commander';
+import { errorText } from '../base/errors/errors.ts';
 import { resolver } from '../base/net/lookup.ts';
 import { type GivenFlags, type LoadedConfig, loadConfig, loadSettings } from '../config/load.ts';
 import { type Command, namesOf, type Option } from '../config/option.ts';
 import { type Config, type OptionName, optionsByHeading } from '../config/options.ts';
+import { stderrLogger } from './command-io.ts';
 import { configureOptionHelp } from './option-help.ts';
 
 /**
@@ -85,8 +87,10 @@ export function settingsOf(options: Record<string, unknown>): LoadedConfig {
 }
 
 /** The file is only a fallback, so a command that cannot read it relies on the name servers. */
-function useStoredAddresses({ dataDir }: Config): void {
-  resolver.restoreFrom(() => dataDir.addresses.read().catch(() => undefined));
+function useStoredAddresses(config: Config): void {
+  const withoutFile = (error: unknown): undefined =>
+    void stderrLogger(config).debug({ reason: errorText(error) }, 'no stored addresses');
+  resolver.restoreFrom(() => config.dataDir.addresses.read().catch(withoutFile));
 }
 
 /** Parses a non-negative integer. */

@@ -3,6 +3,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import type { RunContext } from '../../config/context.ts';
+import { describeChangedKeys } from '../../server/status/audit-status.ts';
 import type { Phase } from '../../server/status/phase.ts';
 import type { Status } from '../../server/status/status.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
@@ -52,6 +53,12 @@ export class Audits {
 
   get status(): Pick<Status, 'audit' | 'keys'> {
     return this.#pipeline.isFrozen ? {} : { audit: this.#audit.status, keys: this.#survey.result };
+  }
+
+  /** Describes the replicated keys that are known to differ, if there are any. */
+  get changedKeys(): string | undefined {
+    const { status } = this.#audit;
+    return status.changed_keys === 0 ? undefined : describeChangedKeys(status);
   }
 
   noteOwn(revision: number): void {

@@ -38,6 +38,8 @@ export interface PromotionPipeline {
   readonly msSinceCaughtUp: number | undefined;
   /** The source's recent commit rate in entries per second, if known. */
   readonly sourceRate: number | undefined;
+  /** Absent unless replication is running. */
+  readonly audits?: { readonly changedKeys: string | undefined };
   /** True while a snapshot is being received, or written to the destination. */
   readonly isSnapshotComing: boolean;
   /** Returns the source's commit index as of this call, or undefined on timeout. */

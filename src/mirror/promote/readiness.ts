@@ -144,6 +144,7 @@ export class PromotionReadiness {
       revision: Math.max(state.confirmedReader.revision, checkpoint?.revision ?? 0),
       isWriting: checkpoint !== undefined,
       isConsistent: replication.destination.writer.consistent,
+      changedKeys: replication.audits?.changedKeys,
       held: replication.destination.auth?.held ?? [],
       ...change,
     });

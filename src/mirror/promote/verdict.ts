@@ -43,6 +43,7 @@ export function evaluatePromotion(
       ...missedWriteWarnings(facts),
       ...revisionWarnings(facts, request),
       ...lockWarnings(facts.lockKeys),
+      ...changedKeyWarnings(facts),
       ...unappliedAuthWarnings(facts),
       ...raisedTtlWarnings(facts, request),
       ...graceWarnings(facts),
@@ -166,6 +167,12 @@ function missedWriteWarnings({ missed = 0 }: PromotionFacts): PromotionIssue[] {
   if (missed === 0) return [];
   const text = `the source accepted ${missed} more writes after replication ended, which the destination does not have (the count may include expired leases)`;
   return [{ text }];
+}
+
+function changedKeyWarnings({ changedKeys }: PromotionFacts): PromotionIssue[] {
+  if (changedKeys === undefined) return [];
+  const text = `${changedKeys}: before a promotion, \`etcd-syncer check --repair\` restores them if the source responds`;
+  return [{ code: 'CHECK_DIFFERENT', text }];
 }
 
 /** `held` lists the changes to users and roles that were not applied to the destination. */

@@ -161,6 +161,8 @@ export interface PromotionFacts {
    * undefined = unknown.
    */
   readonly msSinceCaughtUp: number | undefined;
+  /** Describes the replicated keys that another client has changed at the destination, if any. */
+  readonly changedKeys?: string | undefined;
   /** The source's recent commit rate, in entries per second; undefined = unknown. */
   readonly sourceRate?: number | undefined;
   /**
