@@ -61,6 +61,7 @@ export const HEALTHY: Series = {
   [series('etcd_syncer_votes_total', 'granted="false"')]: '0x180',
   [series('etcd_syncer_check_differences', 'kind="value"')]: '0x180',
   [series('etcd_syncer_check_failures_total')]: '0x180',
+  [series('etcd_syncer_condition', 'condition="filter",state="met"')]: '1x180',
   [series('etcd_syncer_check_interval_seconds')]: '600x180',
   [series('etcd_syncer_check_last_success_timestamp_seconds')]: '0+60x180',
 };
@@ -87,6 +88,10 @@ export const QUIET: Readonly<Record<string, Series>> = {
   },
   'replication is healthy': {},
   'the instance is still running after promotion': PROMOTED,
+  'the promotion had a warning': {
+    ...PROMOTED,
+    [series('etcd_syncer_condition', 'condition="promotion",state="unmet"')]: '1x180',
+  },
   'the old source was fenced just after a write': {
     ...OLD_SOURCE_WRITTEN,
     [OLD_SOURCE_WRITABLE]: '0x180',
@@ -242,6 +247,14 @@ export const ALERT_CASES: readonly AlertCase[] = [
   {
     alert: 'EtcdSyncerDifferences',
     change: { [series('etcd_syncer_check_differences', 'kind="value"')]: '2x180' },
+  },
+  {
+    alert: 'EtcdSyncerConditionUnmet',
+    // A change of state ten minutes before the evaluation must not restart the alert's timer.
+    change: {
+      [series('etcd_syncer_condition', 'condition="keys",state="unknown"')]: '1x109 stale',
+      [series('etcd_syncer_condition', 'condition="keys",state="unmet"')]: '_x110 1x70',
+    },
   },
   {
     alert: 'EtcdSyncerChecksFail',
