@@ -28,7 +28,7 @@ const EXTERNAL_METRICS = new Set([
   'nodejs_heap_size_used_bytes',
 ]);
 /** Labels that the scrape adds. */
-const SCRAPED = ['job', 'instance'];
+const SCRAPED = ['namespace', 'job', 'instance'];
 /** Allowed values of the labels that have a fixed set. */
 const VALUES: Readonly<Record<string, readonly string[]>> = {
   phase: PHASES,

@@ -103,7 +103,7 @@ export const PROMOTION_ERRORS = {
     what: 'The destination has been promoted, but the old source still accepts writes, or may.',
     why: 'The old source has returned, or was never stopped. One that does not respond may still serve the clients at its site, and a cluster that has replaced it may be a restored backup. The promoted cluster does not get what clients write there, and a lock can have a holder in each cluster.',
     action:
-      'Switch all clients to the promoted cluster, and block their access to the old source. Leave etcd-syncer running, and run `etcd-syncer failback` to make the old source the standby. If you no longer need the old source, stop it.',
+      'Switch all clients to the promoted cluster, and block their access to the old source. Leave etcd-syncer running, and run `etcd-syncer failback` to make the old source the standby. If you no longer need the old source, stop it, and then etcd-syncer.',
     actionIn: {
       zookeeper:
         'Switch all clients to the promoted cluster, and then stop the ZooKeeper ensemble.',
