@@ -39,6 +39,8 @@ export interface EtcdClientOptions {
   readonly sharesTls?: boolean;
   readonly user: string | undefined;
   readonly password: string | undefined;
+  /** A token from the same endpoint. A fenced cluster accepts it, but cannot issue another. */
+  readonly initialToken?: string | undefined;
   /** Tried if the server rejects `user` and `password`. */
   readonly otherLogin?: (() => Pick<EtcdClientOptions, 'user' | 'password'>) | undefined;
   /** Defaults to the destination. */
@@ -106,6 +108,7 @@ export class EtcdConnection {
 
   constructor(options: EtcdClientOptions) {
     this.#options = options;
+    this.#token = options.initialToken;
     this.#endpoints = new Endpoints(options.endpoints, options.tls);
     this.#endpoints.use(options.initialEndpoint ?? this.endpoint);
     this.#paths = new EndpointPaths({
@@ -229,10 +232,12 @@ export class EtcdConnection {
 
   /**
    * Returns options for another client of the same cluster, which starts at the current endpoint
-   * and shares this client's certificates.
+   * and shares this client's certificates and, unless it has another user, its token.
    */
   protected optionsWith(overrides: Partial<EtcdClientOptions>): EtcdClientOptions {
-    return { ...this.#options, initialEndpoint: this.endpoint, sharesTls: true, ...overrides };
+    const login = 'user' in overrides ? { otherLogin: undefined } : { initialToken: this.#token };
+    const shared = { initialEndpoint: this.endpoint, initialToken: undefined, sharesTls: true };
+    return { ...this.#options, ...shared, ...login, ...overrides };
   }
 
   /**
