@@ -102,7 +102,9 @@ export function transferAbortReason(
   if (isFull) return figures;
   const elapsedMs = last.atMs - first.atMs;
   const leftBytes = first.size.bytes - last.receivedBytes;
-  if (elapsedMs < MIN_MEASURED_MS || leftBytes <= 0) return undefined;
+  // A transfer that has stopped is not too slow: it ends as stalled, and is started again.
+  const isMoving = last.receivedBytes > recent.receivedBytes;
+  if (elapsedMs < MIN_MEASURED_MS || leftBytes <= 0 || !isMoving) return undefined;
   const leftMs = (leftBytes * elapsedMs) / Math.max(1, last.receivedBytes - first.receivedBytes);
   if (rate * leftMs <= OVERSHOOT_FACTOR * (transferSizeLimit(last.size) - last.size.usedBytes))
     return undefined;

@@ -52,6 +52,14 @@ test('aborts within seconds a transfer that cannot finish before the quota is re
   );
 });
 
+test('does not take a transfer that has stopped for a slow one', () => {
+  const sample = (atMs: number) => {
+    const bytes = 10 * MB + 40 * atMs;
+    return { atMs, receivedBytes: MB, size: { usedBytes: bytes, bytes, quotaBytes: 2_000 * MB } };
+  };
+  expect(transferAbortReason([sample(0), sample(6_000)], 6_000)).toBeUndefined();
+});
+
 test('allows a transfer of any duration if there is enough room', () => {
   expect(transfer({ quota: 2_000, used: 84, growth: 4, link: 1 })).toBeUndefined();
   expect(transfer({ quota: 200, used: 150, growth: 0, link: 0.1 })).toBeUndefined();

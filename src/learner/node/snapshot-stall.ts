@@ -42,14 +42,17 @@ export class SnapshotStallDetector {
     this.#hasResponded ||= messages.some(({ type }) => type === MessageType.HeartbeatResp);
   }
 
-  /** Call when part of an append has arrived, or a snapshot is complete or has been refused. */
+  /** Call when part of an append has arrived, or a snapshot is complete. */
   markProgress(): void {
     this.#isUnfinished = false;
     this.#quietSinceMs = undefined;
   }
 
-  /** Call when the stream of appends has broken, since the leader may have sent some. */
-  markAppendsLost(): void {
+  /**
+   * Call when the stream of appends has broken, since the leader may have sent some. Also call it
+   * after refusing a snapshot, which stays unfinished because the refusal may not reach the leader.
+   */
+  restartWait(): void {
     this.#quietSinceMs = undefined;
   }
 

@@ -479,7 +479,7 @@ export class SourceLink {
           this.learner.markPartialAppend(this.#arrivedMs);
         },
         onAppendsLost: from => {
-          if (from === this.learner.leader) this.#snapshotStall.markAppendsLost();
+          if (from === this.learner.leader) this.#snapshotStall.restartWait();
           this.learner.appendsLost(from);
         },
         onSnapshot: (message, file) => {
@@ -492,7 +492,7 @@ export class SourceLink {
         },
         onSnapshotAccepted: () => this.#snapshotGuard.waitForBacklog(),
         onSnapshotRefused: (error, waitMs) => {
-          this.#snapshotStall.markProgress();
+          this.#snapshotStall.restartWait();
           this.node.ignoreLeader(waitMs);
           if (error !== undefined) errors.report(snapshotRefused(error, waitMs));
         },

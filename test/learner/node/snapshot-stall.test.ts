@@ -39,13 +39,20 @@ test('an unfinished transfer shows that the leader can connect, although its str
   expect(stalledAt({ isServing: false }, [respond], detector)).toBe(15);
 });
 
+test('a transfer that the learner has aborted is unfinished too, since the leader may not know', () => {
+  const detector = new SnapshotStallDetector();
+  detector.markTransferStarted();
+  detector.restartWait();
+  expect(stalledAt({ isServing: false }, [respond], detector)).toBe(15);
+});
+
 test.each<[string, Partial<StallFacts>, Between[]]>([
   ['nothing is missing', { isMissing: false }, [respond]],
   ['a snapshot is arriving', { isReceivingSnapshot: true }, [respond]],
   ['the members cannot connect', { isServing: false }, [respond]],
   ['the learner ignores the leader after refusing a snapshot', {}, []],
   ['appends arrive, but the log is full', {}, [respond, each => each.markProgress()]],
-  ['the stream of appends keeps breaking', {}, [respond, each => each.markAppendsLost()]],
+  ['the stream of appends keeps breaking', {}, [respond, each => each.restartWait()]],
   ['the leader keeps starting again', {}, [respond, each => each.markTransferStarted()]],
 ])('no stall is detected while %s', (_, facts, between) => {
   expect(stalledAt(facts, between)).toBeUndefined();
