@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -14,7 +14,9 @@ export interface TemporaryFolder extends AsyncDisposable {
  */
 export async function temporaryFolder(prefix: string, fallback: string): Promise<TemporaryFolder> {
   const path = await mkdtemp(join(tmpdir(), prefix)).catch((error: unknown) =>
-    mkdtemp(join(fallback, prefix)).catch(() => Promise.reject(error)),
+    mkdir(fallback, { recursive: true, mode: 0o700 })
+      .then(() => mkdtemp(join(fallback, prefix)))
+      .catch(() => Promise.reject(error)),
   );
   return { path, [Symbol.asyncDispose]: () => rm(path, { recursive: true, force: true }) };
 }
