@@ -37,7 +37,9 @@ export function firstOwnMember({ virtual }: StandbyCluster, ownUrls: readonly st
 
 /** Returns the same membership with `leader` as the first virtual member, which leads. */
 export function ledBy(cluster: StandbyCluster, leader: Member): StandbyCluster {
-  return { ...cluster, virtual: [leader, ...cluster.virtual.filter(({ id }) => id !== leader.id)] };
+  // The listed member may have gained a peer URL.
+  const listed = cluster.virtual.find(({ id }) => id === leader.id) ?? leader;
+  return { ...cluster, virtual: [listed, ...cluster.virtual.filter(each => each !== listed)] };
 }
 
 /** Returns the virtual members at which other instances may listen. */
