@@ -10,6 +10,8 @@ import { advertisedUrls, LOOPBACK, type Machine } from './machine.ts';
 import { mainFile } from './main-file.ts';
 import { pollMs } from './until.ts';
 
+const FETCH_TIMEOUT_MS = 60_000;
+
 /** The program's entry point, for scripts that run other commands alongside a Syncer. */
 export const MAIN = mainFile();
 
@@ -188,9 +190,11 @@ export class Syncer {
 
   /**
    * Uses a new connection, because a pooled one may belong to a process that has since been killed.
+   * Without a timeout, a request that is disconnected at once may never settle.
    */
   #fetch(path: string): Promise<Response> {
-    return fetch(`http://${this.#http}${path}`, { headers: { connection: 'close' } });
+    const signal = AbortSignal.timeout(FETCH_TIMEOUT_MS);
+    return fetch(`http://${this.#http}${path}`, { headers: { connection: 'close' }, signal });
   }
 
   async status(): Promise<Status> {
