@@ -5,7 +5,7 @@ import {
   type DestinationAccess,
   openAtEndpoints,
   openStandbyClient,
-} from '../replica/standby-client.ts';
+} from '../replica/membership/standby-client.ts';
 
 /** Connects to the destination's client API, in either mode. */
 export async function openDestination(context: Context): Promise<DestinationAccess> {

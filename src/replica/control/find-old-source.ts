@@ -4,10 +4,10 @@ import { EtcdObserver } from '../../old-source/etcd-observer.ts';
 import { unlessDenied } from '../../old-source/probe.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { roleOf } from '../core/role.ts';
+import { openStandbyClient } from '../membership/standby-client.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
-import { openStandbyClient } from '../standby-client.ts';
 import type { Controller } from './controller.ts';
 
 /** Returns undefined unless a promotion has ended the current direction. */

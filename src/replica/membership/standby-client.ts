@@ -1,19 +1,15 @@
-import { utf8ToByteString } from '../base/model/bytes.ts';
-import { TlsSource } from '../base/tls/tls.ts';
-import type { Context } from '../config/context.ts';
-import { loadLogin, type Side, standbyFilesOf } from '../config/load.ts';
-import { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../etcd/client/grpc-errors.ts';
-import { readHeader } from '../etcd/client/header.ts';
-import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
-import { PeerHttp } from '../transport/peer-http.ts';
-import { discoverStandby } from './cluster/standby-cluster.ts';
-import {
-  maySendSourceLogin,
-  standbyClientFiles,
-  withStandbyPeers,
-} from './membership/locate-standby.ts';
-import { ClientPorts, tryEachPort } from './peer/client-ports.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { TlsSource } from '../../base/tls/tls.ts';
+import type { Context } from '../../config/context.ts';
+import { loadLogin, type Side, standbyFilesOf } from '../../config/load.ts';
+import { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { PeerHttp } from '../../transport/peer-http.ts';
+import { discoverStandby } from '../cluster/standby-cluster.ts';
+import { ClientPorts, tryEachPort } from '../peer/client-ports.ts';
+import { maySendSourceLogin, standbyClientFiles, withStandbyPeers } from './locate-standby.ts';
 
 export interface DestinationAccess extends Disposable {
   readonly client: EtcdClient;
