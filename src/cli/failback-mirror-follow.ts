@@ -2,7 +2,6 @@ import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { pause } from '../base/util/pause.ts';
 import { readProgress } from '../mirror/failback/failback.ts';
 import type { Pair } from '../mirror/failback/pair.ts';
-import { describeProgress } from '../server/status/phase.ts';
 import type { Status } from '../server/status/status.ts';
 import { stepPrinter } from './follow.ts';
 
@@ -11,6 +10,7 @@ const POLL_MS = 250;
 const TURN_MS = 15_000;
 /** Long enough for a source that wants its members connected for five seconds before it adds one. */
 const START_MS = 60_000;
+const IN_FLIGHT_MS = 3_000;
 
 /** Returns the status of the pair's running etcd-syncer, or undefined if none responds. */
 export type ReadService = () => Promise<Status | undefined>;
@@ -38,6 +38,7 @@ export async function followReversal(
     if (progress === 'done' && (!hasTurned || status.phase === 'replicating')) return undefined;
     if (status === undefined) return 'no etcd-syncer is running at --http-url';
     const waitedMs = performance.now() - startedMs;
+    refuseUnsavedWrites(status, waitedMs);
     if (!hasTurned && waitedMs > TURN_MS)
       return `the running etcd-syncer ${status.version} has not reversed its direction`;
     if (progress === 'waiting' && waitedMs > START_MS)
@@ -47,7 +48,18 @@ export async function followReversal(
   }
 }
 
-function describeStep({ bootstrap, verdict }: Status): string {
-  if (bootstrap === undefined) return verdict?.text ?? 'starting';
-  return `copying to the old source: ${describeProgress(bootstrap)}`;
+/** The service keeps repeating this error. One from just after the save may predate it. */
+function refuseUnsavedWrites({ last_errors }: Status, waitedMs: number): void {
+  const code = 'FAILBACK_UNSAVED_WRITES';
+  const latest = last_errors.findLast(each => each.code === code);
+  if (latest !== undefined && Date.now() - Date.parse(latest.at) < waitedMs - IN_FLIGHT_MS)
+    throw new SyncerError(code, latest.message);
+}
+
+function describeStep({ phase, verdict }: Status): string {
+  if (verdict?.state === 'bad')
+    return `waiting, see \`etcd-syncer status\`${verdict.code ? ` (${verdict.code})` : ''}`;
+  return ['bootstrapping', 'catching-up'].includes(phase)
+    ? "copying the promoted cluster's data to the old source"
+    : 'reversing the direction';
 }

@@ -56,7 +56,7 @@ test.concurrent('replica mode saves writes across a restart, and a failback has 
   await source.members[0]?.stop('SIGKILL');
   await succeed(pair, 'promote', '--accept-loss');
   await untilState(syncer, 'unreachable');
-  expect((await syncer.status()).verdict?.state).toBe('good');
+  expect((await syncer.status()).verdict?.text).toContain('may be taking writes');
 
   await bringBack(source);
   await untilState(syncer, 'writable');

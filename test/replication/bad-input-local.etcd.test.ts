@@ -207,7 +207,7 @@ describe('damage', () => {
 });
 
 describe('running out of space', () => {
-  test('a full disk stops with LOG_WRITE, and replication resumes without loss once there is space', {
+  test('a full disk pauses replication, which resumes without loss once there is space', {
     tags: ['tmpfs'],
   }, async () => {
     using disk = SmallDisk.mount(8);
@@ -217,14 +217,12 @@ describe('running out of space', () => {
     // With the destination down, all entries accumulate in the log.
     await pair.destination.members[0]?.stop();
     await putLarge(pair, 12);
-    expect(await pair.syncer.exited(), pair.syncer.output.slice(-2_000)).toBe(3);
-    expect(pair.syncer.output).toMatch(/\n(LOG_WRITE|STATE_WRITE): /);
+    await pair.syncer.until(({ verdict }) => /(LOG|STATE)_WRITE/.test(verdict?.code ?? ''));
     expect(pair.syncer.output).toContain('ENOSPC');
     // No entry may have been acknowledged to the leader unless it is on disk.
     pair.destination.members[0]?.start();
     await pair.destination.ready();
     disk.resize(128);
-    pair.syncer.start();
     await pair.syncer.caughtUp();
     expect(pair.syncer.output).not.toContain('LOG_LOST');
     expect(await pair.settledDifferences()).toEqual([]);

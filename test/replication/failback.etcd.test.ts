@@ -102,11 +102,10 @@ test('reverses a raft mirror with TLS and auth after a failover, and again after
 
   // Nothing changes without confirmation.
   const unconfirmed = await command(syncer, ['failback', ...forward], 2);
-  expect(unconfirmed.stdout).toContain('can still log in: bob');
+  expect(unconfirmed.stdout).toContain('deleted at the old source: bob');
   const { outcome, plan } = await failBack(syncer, [...forward, '--dry-run']);
   expect(outcome).toBe('ready');
   expect(await a.etcdctl(['member', 'list'])).toContain(`${plan.stale_learners[0]},`);
-  await a.etcdctl(['user', 'delete', 'bob']);
 
   const first = await failBack(syncer, forward);
   expect(savedKeys(first)).toEqual(['lost']);
@@ -124,6 +123,7 @@ test('reverses a raft mirror with TLS and auth after a failover, and again after
   expect(await a.etcdctl(['lease', 'timetolive', lease])).toContain('TTL(600s)');
   expect(await a.etcdctl(['get', '--prefix', '__etcd_syncer__/'])).not.toContain('saved_revision');
   await expect(a.etcdctl(['get', 'x', '--user=alice:new'])).rejects.toThrow(/permission denied/);
+  expect(await a.etcdctl(['user', 'list'])).not.toContain('bob');
   await command(syncer, ['check', ...reverse]);
 
   await using oldInstance = await Syncer.create([...forward, '--on-nonempty=prune']);
@@ -134,9 +134,12 @@ test('reverses a raft mirror with TLS and auth after a failover, and again after
   // Both clusters now have a promotion record, and only the later one counts.
   await command(syncer, [...PROMOTE, ...reverse]);
   await a.etcdctl(['put', 'back', 'a']);
-  expect((await failBack(syncer, forward, 3)).plan.blockers[0]).toContain('was promoted last');
+  // Either order of the options describes the pair, and the running service turns by itself.
+  const { plan: again } = await failBack(syncer, [...forward, '--dry-run']);
+  expect(again.old_source.cluster_id).toBe(plan.promoted.cluster_id);
   const second = await failBack(syncer, reverse);
-  expect(savedKeys(second)).toEqual([]);
+  expect([second.reversed, savedKeys(second)]).toEqual([true, []]);
+  expect(await keysOf(b)).toEqual(['back', 'leased', 'new']);
   await syncer.kill('SIGTERM');
   syncer.start([`--config=${second.files?.config}`]);
   await syncer.caughtUp();
@@ -158,6 +161,7 @@ test('reverses a watch mirror with renamed keys under --ha, from a host without 
   syncer.start(forward);
   await syncer.caughtUp();
   await command(syncer, [...PROMOTE, ...forward]);
+  await syncer.kill('SIGTERM');
   await a.etcdctl(['put', 'app/lost', 'a']);
   for (const key of ['copy/new', 'own-b']) await b.etcdctl(['put', key, 'b']);
 
@@ -170,7 +174,6 @@ test('reverses a watch mirror with renamed keys under --ha, from a host without 
   expect(repeated.saved).toBeUndefined();
 
   await a.etcdctl(['put', 'app/late', 'a']);
-  await syncer.kill('SIGTERM');
   // The instance waits for an old source that is down when it starts.
   await a.members[0]?.stop('SIGTERM');
   syncer.start([`--config=${repeated.files?.config}`]);

@@ -222,7 +222,7 @@ describe('faults during a snapshot', () => {
     expect(await pair.settledDifferences()).toEqual([]);
   });
 
-  test('a full disk during loading stops with STATE_WRITE, and a later start resumes', {
+  test('a full disk during loading pauses replication until there is space', {
     tags: ['tmpfs'],
   }, async () => {
     using disk = SmallDisk.mount(ROOMY_MIB);
@@ -238,12 +238,11 @@ describe('faults during a snapshot', () => {
     // Simulate another process filling the disk.
     disk.resize(2);
     pair.destination.members[0]?.signal('SIGCONT');
-    await expectStop(pair.syncer, 'STATE_WRITE');
+    await pair.syncer.untilLogged('the disk is full');
     expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
     disk.resize(ROOMY_MIB);
-    pair.syncer.start();
     await pair.syncer.caughtUp();
-    expect(countInLastRun(pair.syncer.output, 'received a snapshot')).toBe(0);
+    expect(countInLastRun(pair.syncer.output, 'received a snapshot')).toBe(1);
     expect(await pair.settledDifferences()).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Member } from '../../../src/base/model/changes.ts';
-import { unseededServers } from '../../../src/replica/cluster/own-members.ts';
+import { ledBy, unseededServers } from '../../../src/replica/cluster/own-members.ts';
 import { virtualName } from '../../../src/replica/cluster/standby-cluster.ts';
 
 const OWN_URLS = ['http://a:2391', 'http://a:2392'];
@@ -19,4 +19,14 @@ test("a standby that has lost all its data is recognized by this instance's virt
   expect(unseededServers([server, ...named], ['http://c:2391'], true)).toEqual([]);
   const published = { ...server, clientUrls: ['http://s1:2379'] };
   expect(unseededServers([published, ...named], OWN_URLS, true)).toEqual([]);
+});
+
+test('the leading member takes its peer URLs from the new list', () => {
+  const [before, other] = [
+    member('v0', 'http://a:2391'),
+    { ...member('v1', 'http://a:2392'), id: 2n },
+  ];
+  const after = { ...before, peerUrls: ['http://a:2391', 'http://public:2391'] };
+  const next = ledBy({ clusterId: 7n, real: [], virtual: [other, after] }, before);
+  expect(next.virtual).toEqual([after, other]);
 });

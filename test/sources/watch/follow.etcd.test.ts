@@ -21,7 +21,7 @@ test('copies existing data, then follows changes', async () => {
   await pair.syncer.until(() => load.done > done + 100);
   await load.stop();
   expect(await pair.settledDifferences()).toEqual([]);
-  expect((await pair.syncer.status()).verdict?.state).toBe('good');
+  await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
   await using preflight = new Program([
     'preflight',
     '--json',

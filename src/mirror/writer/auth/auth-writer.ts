@@ -81,7 +81,7 @@ export class AuthWriter {
     for (const change of scoped.changes) await this.apply(change, scoped.wanted);
     if (!scoped.isShared) return;
     const subject = subjectOf(mutation);
-    const what = `${mutation.kind} for ${subject}, who also has access to keys that are not replicated`;
+    const what = `${mutation.kind} for ${subject}, which also affects keys that are not replicated`;
     this.#requests.hold('AUTH_HELD', what, subject);
   }
 

@@ -10,7 +10,7 @@ type AuthReader = Parameters<typeof readAuth>[0];
 interface ScopedChanges {
   readonly changes: readonly AuthMutation[];
   readonly wanted: AuthState;
-  /** True if the mutation concerns a user who is left alone; see `AuthScope.isShared`. */
+  /** True if the mutation also concerns other tenants, and is left out; see `AuthScope.isShared`. */
   readonly isShared: boolean;
 }
 
@@ -28,6 +28,9 @@ export async function scopedChanges(
 ): Promise<ScopedChanges | undefined> {
   const names = namesOf(mutation);
   const [name] = names;
+  // Enabling or disabling auth would affect every tenant.
+  if (name === undefined && scope?.sharesUsers)
+    return { changes: [], wanted: after, isShared: true };
   if (!scope?.isLimited || name === undefined || !names.every(isUtf8Name)) return undefined;
   const isUser = mutation.kind.startsWith('user-');
   if (isUser && !scope.sharesUsers) return undefined;

@@ -1,0 +1,101 @@
+// @module-tag nightly
+
+import { expect, test } from 'vitest';
+import { binariesFor } from '../kit/binaries.ts';
+import { EtcdCluster } from '../kit/cluster.ts';
+import { Program } from '../kit/program.ts';
+import { Syncer } from '../kit/syncer.ts';
+import { until } from '../kit/until.ts';
+import { OperatorToken } from '../mirror/check/operator-token.ts';
+
+const programs = await binariesFor('3.6');
+const PROMOTE = ['promote', '--leases-in-background', '--bump-limit=0'];
+
+async function command(syncer: Syncer, args: readonly string[], exitCode = 0): Promise<string> {
+  const program = new Program([
+    ...args,
+    `--data-dir=${syncer.dataDir}`,
+    `--listen-peer-urls=${syncer.peerUrl}`,
+    `--http-listen=${syncer.httpAddress}`,
+  ]);
+  expect(await program.exited(), program.stdout + program.stderr + syncer.output).toBe(exitCode);
+  return program.stdout;
+}
+
+function optionsFor(a: EtcdCluster, b: EtcdCluster): string[] {
+  const clusters = [`--source-endpoints=${a.endpoints}`, `--dest-endpoints=${b.endpoints}`];
+  return [...clusters, '--join', '--after-promote'];
+}
+
+async function expectFlow(from: EtcdCluster, to: EtcdCluster, key: string): Promise<void> {
+  await from.etcdctl(['put', key, '1']);
+  await until(async () => (await to.etcdctl(['get', key])) !== '', `${key} to be replicated`);
+}
+
+test('two instances reverse twice without a restart, and a new host learns the direction', async () => {
+  using token = new OperatorToken();
+  await using a = await EtcdCluster.start({ programs });
+  await using b = await EtcdCluster.start({ programs });
+  const options = [...optionsFor(a, b), '--ha', token.flag];
+  await using first = await Syncer.create([...options, '--instance-name=first']);
+  await using second = await Syncer.create([...options, '--instance-name=second']);
+  first.start();
+  await first.caughtUp();
+  second.start();
+  await second.until(({ ha }) => ha?.standby?.warm === true);
+
+  await command(first, [...PROMOTE, ...options]);
+  await until(async () => {
+    await b.etcdctl(['put', 'at-b', '1']);
+    return (await first.status()).old_source?.promoted_last_client_write_at !== undefined;
+  }, 'a write to be noticed');
+  const output = await command(second, ['failback', '--yes', ...options]);
+  expect(output).toMatch(/write at the old source: +none seen/);
+  expect(output).toMatch(/write at the promoted cluster: 20/);
+  expect(output).toContain('Failback complete');
+  await expectFlow(b, a, 'reversed');
+  for (const each of [first, second]) await each.until(({ verdict }) => verdict?.state === 'good');
+  await command(first, ['check', ...options]);
+
+  await using third = await Syncer.create([...options, '--instance-name=third']);
+  third.start();
+  await third.until(({ ha, direction }) => ha?.standby?.warm === true && !!direction?.reversed);
+
+  await command(third, [...PROMOTE, ...options]);
+  await command(first, ['failback', '--yes', ...options]);
+  await expectFlow(a, b, 'restored');
+  for (const each of [first, second, third])
+    await each.until(({ verdict, direction }) => verdict?.state === 'good' && !direction?.reversed);
+}, 300_000);
+
+test('a failback is aborted without the promoted cluster, and a later one resumes after a crash', async () => {
+  await using a = await EtcdCluster.start({ programs });
+  await using b = await EtcdCluster.start({ programs });
+  const options = optionsFor(a, b);
+  await using syncer = await Syncer.create(options);
+  syncer.start();
+  await expectFlow(a, b, 'before');
+  await command(syncer, [...PROMOTE, ...options]);
+  await syncer.kill();
+  await a.etcdctl(['put', 'only-a', '1']);
+  await command(syncer, ['failback', '--yes', ...options]);
+
+  await b.members[0]?.stop('SIGKILL');
+  syncer.start();
+  await syncer.untilLogged('confirm the failback');
+  expect(await command(syncer, ['promote', '--accept-loss'], 3)).toContain('FAILBACK_UNDER_WAY');
+  await command(syncer, ['failback', '--abort', ...options]);
+  b.members[0]?.start();
+  await syncer.until(({ old_source }) => old_source?.state === 'writable');
+  expect(await a.etcdctl(['get', 'only-a'])).not.toBe('');
+
+  await syncer.kill();
+  await command(syncer, ['failback', '--yes', ...options]);
+  syncer.start();
+  await syncer.untilLogged('claimed the checkpoint');
+  await syncer.kill();
+  syncer.start();
+  await syncer.caughtUp();
+  await expectFlow(b, a, 'after');
+  expect(await a.etcdctl(['get', 'only-a'])).toBe('');
+}, 300_000);
