@@ -44,6 +44,8 @@ const checkpoint: fc.Arbitrary<Checkpoint> = fc
     filter: fc.option(fc.string(), { nil: undefined }),
     skipsAuth: fc.option(fc.constant(true), { nil: undefined }),
     keepsForeign: fc.option(fc.constant(true), { nil: undefined }),
+    followsFailback: fc.option(fc.constant(true), { nil: undefined }),
+    audited: fc.option(fc.record({ revision: number, version: number }), { nil: undefined }),
     history: fc.option(number, { nil: undefined }),
     diverged: fc.option(fc.string(), { nil: undefined }),
     learnerId: fc.option(fc.bigInt({ min: 0n, max: 0xffff_ffff_ffff_ffffn }), { nil: undefined }),

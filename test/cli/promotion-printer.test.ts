@@ -15,7 +15,10 @@ const STEPS: readonly Partial<PromotionStatus>[] = [
 ];
 
 /** Returns the screen output and the log lines when each step takes one second. */
-function render(isTTY: boolean): { readonly text: string; readonly lines: readonly string[] } {
+function render(
+  isTTY: boolean,
+  warnings: PromotionStatus['warnings'] = [],
+): { readonly text: string; readonly lines: readonly string[] } {
   const screen = {
     isTTY,
     text: '',
@@ -26,7 +29,8 @@ function render(isTTY: boolean): { readonly text: string; readonly lines: readon
   const lines: string[] = [];
   const info = ({ step }: { step: string }): number => lines.push(step);
   const steps = new PromotionPrinter(screen, { info } as unknown as Logger);
-  for (const [i, status] of STEPS.entries()) steps.show(status as PromotionStatus, i * 1_000);
+  for (const [i, status] of STEPS.entries())
+    steps.show({ warnings, ...status } as PromotionStatus, i * 1_000);
   return { text: screen.text.replaceAll('\u001b[K', ''), lines };
 }
 
@@ -49,6 +53,16 @@ test('steps are logged when the output is not a terminal', () => {
   const { text, lines } = render(false);
   expect(text).toBe('Promotion complete. Switch clients to the destination now.\n');
   expect(lines).toEqual(STEPS.map(({ step }) => step));
+});
+
+test('warnings are printed before clients are told to switch', () => {
+  const { text } = render(false, [{ code: 'DEST_REVISION_LOW', text: 'the revision is low' }]);
+  expect(text.split('\n')).toEqual([
+    'Before you switch clients:',
+    expect.stringContaining('the revision is low'),
+    'Promotion complete. Switch clients to the destination now.',
+    '',
+  ]);
 });
 
 test('a blocker after the end of replication is printed once', () => {

@@ -6,10 +6,13 @@ import {
   checkpointWarnings,
   findRefusal,
   findReversal,
+  hasReplaced,
   reverseCheckpoint,
 } from '../../../src/mirror/failback/plan.ts';
+import { reverseConfig } from '../../../src/mirror/failback/reverse-options.ts';
 
 const config = loadConfig({}, {});
+const reverse = reverseConfig(config);
 const [A, B, C] = [0xan, 0xbn, 0xcn];
 
 function from(clusterId: bigint, more: Partial<Checkpoint> = {}): Checkpoint {
@@ -46,7 +49,7 @@ test.each([
   ['other prefixes', [], [{ ...RECORD, filter: 'other' }], 'another --prefix'],
   ['users that were never replicated', [], [{ ...RECORD, skipsAuth: true }], '--auth=skip'],
 ])('refuses %s', (_, atA, atB, text) => {
-  expect(findRefusal(clusters(atA, atB), config)).toContain(text);
+  expect(findRefusal(clusters(atA, atB), config, reverse)).toContain(text);
 });
 
 test('warns of a standby that was promoted without a checkpoint', () => {
@@ -58,18 +61,28 @@ test('warns of a standby that was promoted without a checkpoint', () => {
 
 test('refuses the same cluster on both sides', () => {
   const { old } = clusters([RECORD], []);
-  expect(findRefusal({ old, promoted: old }, config)).toContain('was promoted last');
+  expect(findRefusal({ old, promoted: old }, config, reverse)).toContain('both reach');
 });
 
 test('orders two promotions correctly although the clock was set back', () => {
   const { old, promoted } = clusters([{ ...REVERSE, ...promotedAt(2) }], [RECORD]);
-  expect(findRefusal({ old, promoted }, config)).toContain('was promoted last');
-  expect(findRefusal({ old: promoted, promoted: old }, config)).toBeUndefined();
+  expect(findRefusal({ old, promoted }, config, reverse)).toContain('was promoted last');
+  expect(findRefusal({ old: promoted, promoted: old }, config, reverse)).toBeUndefined();
 });
 
 test('a checkpoint from before the promotion does not count as a failback', () => {
   expect(findReversal(clusters([REVERSE], [RECORD]))).toBe(REVERSE);
   expect(findReversal(clusters([from(B, { history: 50 })], [RECORD]))).toBeUndefined();
+});
+
+test.each([
+  ['after a failback', [REVERSE], [RECORD], true],
+  ['before a failback', [], [RECORD], false],
+  ['by a checkpoint from before the promotion', [from(B, { history: 50 })], [RECORD], false],
+  ['without a promotion', [REVERSE], [from(A)], false],
+])('whether the direction is replaced %s', (_, atA, atB, expected) => {
+  const { old, promoted } = clusters(atA, atB);
+  expect(hasReplaced({ source: promoted, destination: old })).toBe(expected);
 });
 
 test('stores the saved revision in a format that earlier releases refuse', () => {

@@ -11,7 +11,11 @@ import { loadConfig } from '../../../src/config/load.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { positionsFrame } from '../../../src/learner/ha/feed-frames.ts';
-import { Contender } from '../../../src/mirror/ha/contender.ts';
+import {
+  Contender,
+  type ContenderPeriod,
+  type ElectionEvent,
+} from '../../../src/mirror/ha/contender.ts';
 import { HttpServer } from '../../../src/server/http/server.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
 import { LOG_PATH } from '../../../src/sources/raft/ha/log-feed.ts';
@@ -48,6 +52,11 @@ class Destination {
     txn: async () => ({ succeeded: true, header: { revision: toLong(6n) } }),
     failOver: () => undefined,
   } as unknown as EtcdClient;
+}
+
+async function endPeriod(period: ContenderPeriod<Parameters<typeof closeStorage>[0]>) {
+  await closeStorage(period.data);
+  await period.resign();
 }
 
 test.each([
@@ -113,7 +122,8 @@ test.each([
       sourceFailure: () => undefined,
       isPromotionWaiting: () => false,
     });
-    const leading = contender.run(async ({ data }) => await closeStorage(data));
+    const events = new Set<ElectionEvent>();
+    const leading = contender.elect(event => events.add(event)).then(endPeriod);
     await until(() => contender.isWarm, 'the passive instance to follow the active one');
     await http.close();
     // The polls continue until the lease expires. A gap in them would be a destination outage.
@@ -123,6 +133,7 @@ test.each([
     await vi.advanceTimersByTimeAsync(1_000);
     await leading;
     expect(destination.polls === 1).toBe(isFirst);
+    expect([...events]).toEqual(['other-active']);
     rmSync(dataDir, { recursive: true });
   },
 );
@@ -155,13 +166,15 @@ test('no instance becomes active while the source has diverged, unless it is ask
     sourceFailure: () => undefined,
     isPromotionWaiting: () => isPromotionWaiting,
   });
-  const leading = contender.run(async ({ data }) => await closeStorage(data));
+  const events: ElectionEvent[] = [];
+  const leading = contender.elect(event => events.push(event)).then(endPeriod);
   await until(() => contender.status.halted !== undefined, 'the instance to halt');
   expect(contender.status).toMatchObject({
     role: 'candidate',
     halted: 'entry 5 differs from ours',
   });
   expect(errors.recent.map(({ code }) => code)).toEqual(['SOURCE_HISTORY_DIVERGED']);
+  expect(events).toEqual(['halted']);
   isPromotionWaiting = true;
   await leading;
   expect([contender.status.takeovers, contender.status.halted]).toEqual([1, undefined]);

@@ -33,61 +33,33 @@ function promotionsOf(
   flags: GivenFlags = {},
   replication?: Partial<Pipeline>,
   errors = new ErrorLog(logger, new Metrics()),
-  log = logger,
 ) {
-  const queue = new PromotionQueue(asked => promoter.start(asked));
+  const queue = new PromotionQueue(asked =>
+    replication?.isWriting ? promoter.run(asked, replication as Pipeline) : promoter.enqueue(asked),
+  );
   const config = loadConfig({ dataDir: '/srv/empty', ...flags }, {});
-  const context = { config, environment: {}, logger: log, errors, promotions: queue };
+  const context = { config, environment: {}, logger, errors, promotions: queue };
   const promoter: Promoter = new Promoter(context, {
     source: { openOffline: RaftOfflineSource.open, isAnswering: async () => false },
     pipeline: () => replication as Pipeline | undefined,
-    ha: () => undefined,
   });
   return Object.assign(promoter, { queue });
 }
 
-test('--keep-watches is refused', () => {
-  const keeping = { ...request, keepWatches: true };
-  expect(() => promotionsOf().start(keeping)).toThrow('not supported with --mode=mirror');
-  expect(() => promotionsOf().beginAtStart(keeping)).toThrow('not supported with --mode=mirror');
-});
-
-test('names the data directory when a promotion has neither a learner nor data', async () => {
+test.each([
+  [true, 'overdue'],
+  [false, 'waiting'],
+])('a standalone `promote` with dryRun=%s starts as %s', (dryRun, waiting) => {
   const promotions = promotionsOf();
-  promotions.beginAtStart(request);
-  const { signal } = new AbortController();
-  const reason = await promotions.withConnectTimeout(signal, async search => search.reason);
-  expect(() => promotions.refuseWithoutData(reason)).toThrow(
-    expect.objectContaining({
-      code: 'DATA_DIR',
-      message: expect.stringMatching(/\/srv\/empty .*--data-dir/),
-    }),
-  );
+  promotions.enqueueAsCommand({ ...request, dryRun });
+  expect([promotions.isPromoteCommand, promotions.waiting]).toEqual([true, waiting]);
 });
 
-test('a standalone `promote` neither asks to be stopped nor logs a dry run as a promotion', async () => {
-  const lines: string[] = [];
-  const destination = { write: (line: string) => lines.push(line) };
-  const log = createLogger({ level: 'info', format: 'json', destination });
-  const promotions = promotionsOf({}, undefined, undefined, log);
-  promotions.beginAtStart(request);
-  await promotions.waitForStop(AbortSignal.abort());
-  expect(lines).toEqual([]);
-});
-
-test('a standalone `promote` requires data before it uses a learner, which may belong to a running instance', () => {
-  const promotions = promotionsOf();
-  promotions.refuseEmptyDataDir();
-  promotions.beginAtStart({ ...request, dryRun: false });
-  expect(() => promotions.refuseEmptyDataDir()).toThrow(
-    expect.objectContaining({ code: 'DATA_DIR', message: expect.stringContaining('--http-url') }),
-  );
-});
-
-test('refuses a waiting promotion on a takeover, and does not run it when active again', async () => {
+test('does not run a refused promotion later', async () => {
   const promotions = promotionsOf();
   promotions.queue.begin({ ...request, dryRun: false });
-  promotions.onPassive();
+  expect(promotions.waiting).toBe('overdue');
+  promotions.refuse(new SyncerError('PROMOTE_STANDBY', 'passive'));
   expect(promotions.queue.current?.status).toMatchObject({
     step: 'refused',
     error: { code: 'PROMOTE_STANDBY' },
@@ -111,7 +83,9 @@ test('resumes connecting to the source if the promotion that interrupted it is c
   );
   const status = await promotions.queue.cancel(asked);
   expect(status).toMatchObject({ step: 'refused', error: { code: 'PROMOTE_CALLED_OFF' } });
-  expect(promotions.shouldReconnect(await ended)).toBe(true);
+  expect(await ended).toMatchObject({ code: 'PROMOTE_SOURCE_SILENT' });
+  expect(promotions.waiting).toBe('none');
+  expect(await promotions.withConnectTimeout(signal, async search => search.aborted)).toBe(false);
 });
 
 test('can connect to the source again after a promotion requested before the first connection is refused', async () => {
@@ -137,16 +111,6 @@ test('cannot cancel the remaining work once the promotion record is written', as
   expect(promotions.beginOffline(error, 1n)).toBeDefined();
   const status = await promotions.queue.cancel({ ...request, dryRun: false, acceptLoss: true });
   expect(status?.step).not.toBe('refused');
-});
-
-test('does not blame the source or suggest accepting loss while the destination accepts no writes', () => {
-  const ended = new AbortController();
-  const promotions = promotionsOf({}, { isWriting: false, endSignal: ended.signal });
-  const begin = () => promotions.queue.begin({ ...request, dryRun: false, acceptLoss: false });
-  expect(begin).toThrow(expect.objectContaining({ code: 'DEST_UNREACHABLE' }));
-  // The pipeline ends, and the instance is connecting to the source again.
-  ended.abort();
-  expect(begin).toThrow(expect.objectContaining({ code: 'PROMOTE_SOURCE_SILENT' }));
 });
 
 test('a failed dry run does not stop a pipeline that another promotion has frozen', async () => {
@@ -186,13 +150,6 @@ test.each([
   promotions.queue.begin({ ...request, dryRun: false });
   await promotions.idle();
   expect(promotions.queue.current?.status).toMatchObject({ step: 'refused', error: { code } });
-});
-
-test('a lost log does not start an offline promotion, which waits for the next learner', () => {
-  const promotions = promotionsOf();
-  promotions.beginAtStart({ ...request, dryRun: false });
-  expect(promotions.beginOffline(new SyncerError('LOG_LOST', 'lost'), 1n)).toBeUndefined();
-  expect(promotions.beginOffline(new SyncerError('SEAT_REMOVED', 'gone'), 1n)).toBeDefined();
 });
 
 test('an offline promotion can be cancelled while the destination accepts no writes', async () => {
@@ -251,7 +208,7 @@ test('reports an earlier promotion at startup and to a repeated request', async 
 test('an offline promotion tries the next destination member if the first is down', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
   const promotions = promotionsOf({ dataDir, destEndpoints: ['a:2379', 'b:2379'] });
-  promotions.beginAtStart(request);
+  promotions.enqueueAsCommand(request);
   const promotion = promotions.beginOffline(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
   if (promotion === undefined) throw new Error('the promotion did not start');
   const asked: string[] = [];

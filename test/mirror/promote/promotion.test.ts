@@ -181,7 +181,11 @@ test('rechecks users that a delayed request may have changed before writing the 
   const destination = {
     client: { ...client, userNames: none, roleNames: none },
     writer: { ...writer, unansweredAuth: late.subjects },
-    auth: { held: [], reapply: async (subject: string) => done.push(subject) },
+    auth: {
+      held: [],
+      target: (_: unknown, source: unknown) => source,
+      reapply: async (subject: string) => done.push(subject),
+    },
     filter,
   };
   const running = promotionOf({}).run(

@@ -14,6 +14,11 @@ const verdictOf = (status: Status) => new VerdictTracker().verdictOf(status, AT_
 
 describe('the verdict', () => {
   const healthy = FOLLOWING;
+  const promoted: Status = {
+    ...healthy,
+    phase: 'promoted',
+    old_source: { state: 'fenced', seconds: 1 },
+  };
   const base = buildStatus('replicating', 1, [], undefined);
 
   test('is good when the lag is small', () => {
@@ -87,9 +92,9 @@ describe('the verdict', () => {
   test('relies on `connected` when the status has it', () => {
     const source = { ...healthy.source, connected: false };
     expect(verdictOf({ ...healthy, source }).state).toBe('bad');
-    expect(verdictOf({ ...healthy, source: { ...base.source, connected: true } }).state).toBe(
-      'good',
-    );
+    const peers = source.peers.map(peer => ({ ...peer, msgappStream: false }));
+    const connected = { ...source, peers, connected: true };
+    expect(verdictOf({ ...healthy, source: connected }).state).toBe('good');
   });
 
   test('ranks check differences above held auth changes', () => {
@@ -163,8 +168,16 @@ describe('the verdict', () => {
     ['resumed from an earlier process', 'settling leases', true, 'good'],
     ['that an earlier process completed', 'done', true, 'warning'],
   ] as const)('reflects a promotion %s', (_, step, promoted_before, state) => {
-    const promotion = { step, promoted_before } as PromotionStatus;
-    expect(verdictOf({ ...healthy, phase: 'promoted', promotion }).state).toBe(state);
+    const promotion: Partial<PromotionStatus> = { step, promoted_before, warnings: [] };
+    expect(verdictOf({ ...promoted, promotion: promotion as PromotionStatus }).state).toBe(state);
+  });
+
+  test.each(['unreachable', 'replaced'] as const)('warns if the old source is %s', state => {
+    expect(verdictOf({ ...promoted, old_source: { state, seconds: 1 } })).toMatchObject({
+      state: 'warning',
+      code: 'OLD_SOURCE_WRITABLE',
+      text: expect.stringContaining('may be taking writes'),
+    });
   });
 
   test.each(PHASES)('describes the phase %s in words', phase => {
@@ -221,7 +234,7 @@ describe('the verdict', () => {
 
     test('is good after a promotion, despite errors that blocked it earlier', () => {
       const last_errors = [error('02:59:59', 'PROMOTE_SOURCE_WRITTEN')];
-      expect(verdictOf({ ...healthy, phase: 'promoted', last_errors })).toEqual({
+      expect(verdictOf({ ...promoted, last_errors })).toEqual({
         state: 'good',
         text: 'Promotion complete: switch clients to the destination',
         detail: 'Replication has ended permanently.',

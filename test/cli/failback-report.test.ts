@@ -1,0 +1,39 @@
+import { expect, test } from 'vitest';
+import { mirrorEndText, mirrorPlanText } from '../../src/cli/failback-report.ts';
+import type { MirrorFailbackPlan } from '../../src/mirror/failback/failback.ts';
+
+const PLAN: MirrorFailbackPlan = {
+  old_source: { cluster_id: 'a', client_urls: ['http://a:2379'] },
+  promoted: { cluster_id: 'b', client_urls: ['http://b:2379'] },
+  revision: 7,
+  promoted_revision: 9,
+  promoted_at: undefined,
+  common_revision: 5,
+  already_prepared: false,
+  stale_learners: [],
+  blockers: [],
+  warnings: [],
+};
+
+test("the plan distinguishes an old source without clients' writes from an unwatched one", () => {
+  expect(mirrorPlanText(PLAN)).toMatch(/old source: +unknown, because no etcd-syncer is watching/);
+  expect(mirrorPlanText(PLAN, { state: 'writable' })).toMatch(/old source: +none seen/);
+});
+
+test.each([
+  [10, true],
+  [600, false],
+])('the plan shows a write at the old source %i s ago, and warns: %s', (seconds, warns) => {
+  const last_client_write_at = new Date(Date.now() - seconds * 1_000).toISOString();
+  const text = mirrorPlanText(PLAN, { state: 'writable', last_client_write_at });
+  expect(text).toContain(last_client_write_at);
+  expect(text.includes('Move them first')).toBe(warns);
+});
+
+test.each([
+  [true, 'Failback complete. Cluster a is now the standby of cluster b.'],
+  [false, 'To make cluster a the standby of cluster b:'],
+])('the report with reversed=%s says: %s', (reversed, line) => {
+  const text = mirrorEndText({ outcome: 'prepared', plan: PLAN, reversed, next_steps: ['Check.'] });
+  expect(text.trim()).toBe(`${line}\n  1. Check.`);
+});
