@@ -118,6 +118,21 @@ test('only the controller starts directions and sessions, changes roles and admi
   ]);
 });
 
+test("only the role loop changes mirror mode's role", () => {
+  const callers = files.filter(
+    file => folderOf(file) !== 'replica' && /(?<!function )\bnextRole\(/.test(textOf(file)),
+  );
+  expect(callers).toEqual(['mirror/role-loop.ts']);
+});
+
+test("mirror mode's role decisions import only types and error definitions", () => {
+  const code = textOf('mirror/role.ts').replaceAll(/^import type [^;]+;/gm, '');
+  const modules = [...code.matchAll(/(?:from |import ?\(?)'([^']+)'/g)].map(
+    ([, path = '']) => path,
+  );
+  expect(modules.filter(path => !path.startsWith('../base/errors/'))).toEqual([]);
+});
+
 test('no source imports another', () => {
   const sourceOf = (file: string) => /^sources\/(\w+)/.exec(file)?.[1];
   const crosses = (from: string, to: string): boolean =>

@@ -1,0 +1,19 @@
+import { SyncerError } from '../../src/base/errors/errors.ts';
+import type { Facts } from '../../src/mirror/role.ts';
+
+/** A service without --ha that has data, and no promotion request. */
+export const FACTS: Facts = {
+  isHa: false,
+  isPromoteCommand: false,
+  afterPromote: false,
+  isStopping: false,
+  hasTurned: false,
+  promotion: 'none',
+  hasData: true,
+  isDeposed: false,
+  canRejoin: false,
+};
+
+const ENOSPC = Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
+
+export const DISK_FULL = new SyncerError('DATA_DIR', ENOSPC.message, {}, { cause: ENOSPC });
