@@ -1,0 +1,112 @@
+import { expect, test } from 'vitest';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import type { AuthState } from '../../../src/base/model/changes.ts';
+import { keyFilterOf } from '../../../src/config/key-filter.ts';
+import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import { AuthScope } from '../../../src/mirror/writer/planner/auth-scope.ts';
+import { authOf } from './auth-state.ts';
+
+const ALL = { users: { has: () => true }, roles: { has: () => true } };
+const SHOP = { prefix: '/shop/' };
+const RENAMED = { prefix: '/dr/shop/', destPrefix: '/shop/' };
+
+const scopeOf = (flags: GivenFlags, followsFailback = true) =>
+  new AuthScope(keyFilterOf(loadConfig(flags, {})), followsFailback);
+
+test.each([
+  [{}, false],
+  [{}, true],
+  [SHOP, false],
+])(
+  "with %j and followsFailback=%s, the source's users and roles replace the destination's",
+  (flags, follows) => {
+    const source = authOf({ shop: ['/shop/'] });
+    expect(scopeOf(flags, follows).target(authOf({ billing: ['/billing/'] }), source, ALL)).toBe(
+      source,
+    );
+  },
+);
+
+type Lists = Parameters<typeof authOf>[0];
+
+test.each<[string, GivenFlags, Lists, Lists, Lists?]>([
+  [
+    'keeps permissions outside a renamed prefix',
+    RENAMED,
+    { billing: ['/billing/'], shop: ['/common/', '/shop/'] },
+    { billing: [], shop: ['/shop/'] },
+  ],
+  ['does not add the part of a wider permission', RENAMED, { all: ['/'] }, { all: ['/shop/'] }],
+  [
+    'does not restore a permission outside the prefix',
+    SHOP,
+    { billing: [] },
+    { billing: ['/billing/'], gone: ['/gone/'] },
+  ],
+  [
+    'keeps permissions for excluded keys',
+    { ...SHOP, excludePrefix: '/shop/x/' },
+    { x: ['/shop/x/'] },
+    {},
+  ],
+  [
+    'replaces permissions within the prefix',
+    SHOP,
+    { shop: ['/common/', '/shop/a/'] },
+    { shop: ['/shop/b/'] },
+    { shop: ['/common/', '/shop/b/'] },
+  ],
+  ['cuts a new permission down to the prefix', SHOP, {}, { all: ['/'] }, { all: ['/shop/'] }],
+  [
+    'deletes a role only if nothing outside the prefix needs it',
+    SHOP,
+    { shop: ['/shop/'], both: ['/common/', '/shop/'], empty: [] },
+    {},
+    { both: ['/common/'], empty: [] },
+  ],
+])('a failback %s', (_, flags, existing, source, expected = existing) => {
+  expect(scopeOf(flags).target(authOf(existing), authOf(source), ALL)).toEqual(authOf(expected));
+});
+
+test('a pair that renames keeps permissions outside its prefix without a failback too', () => {
+  const target = scopeOf(RENAMED, false).target(
+    authOf({ shop: ['/common/'] }),
+    authOf({ shop: ['/shop/'] }),
+    ALL,
+  );
+  expect(target).toEqual(authOf({ shop: ['/common/', '/shop/'] }));
+});
+
+const ROLES = { shop: ['/shop/'], billing: ['/billing/'] };
+const USER = 'u' as ByteString;
+
+function describeUser({ users }: AuthState): string | undefined {
+  const user = users.get(USER);
+  return user && `${user.roles.join('+')}, ${Buffer.from(user.password)} password`;
+}
+
+test.each<[string[] | undefined, string[] | undefined, string | undefined]>([
+  [['shop'], ['shop'], 'shop, new password'],
+  [undefined, ['shop'], 'shop, new password'],
+  [['shop'], undefined, undefined],
+  [['billing'], ['billing'], 'billing, old password'],
+  [['billing'], undefined, 'billing, old password'],
+  [undefined, ['billing'], undefined],
+  [['billing'], ['billing', 'shop'], 'billing+shop, old password'],
+  [['billing', 'shop'], undefined, 'billing, old password'],
+  [['root'], ['root'], 'root, old password'],
+  [undefined, ['root', 'shop'], undefined],
+])(
+  'a user with %j at the old source and %j at the promoted cluster becomes: %s',
+  (before, after, expected) => {
+    const existing = authOf(ROLES, before && { u: before });
+    const source = authOf(ROLES, after && { u: after }, 'new');
+    expect(describeUser(scopeOf(SHOP).target(existing, source, ALL))).toBe(expected);
+  },
+);
+
+test('a failback of one prefix neither disables auth nor deletes what is not deletable', () => {
+  const existing = authOf(ROLES, { u: ['shop'] });
+  const none = { users: new Set<ByteString>(), roles: new Set<ByteString>() };
+  expect(scopeOf(SHOP).target(existing, { ...authOf({}), enabled: false }, none)).toEqual(existing);
+});
