@@ -174,7 +174,7 @@ async function watchQuota(
 ): Promise<SyncerError> {
   const samples: TransferSample[] = [];
   for (;;) {
-    const [size] = await sizes.read([{ id: memberId, clientUrls: [] }]);
+    const [size] = await orAborted(sizes.read([{ id: memberId, clientUrls: [] }]), signal);
     const atMs = performance.now();
     if (size !== undefined) samples.push({ atMs, receivedBytes: received.bytes, size });
     const reason = transferAbortReason(samples, atMs);

@@ -9,6 +9,8 @@ import { Reader } from '../etcd/wire/cursor.ts';
 
 /** The stream is paused while more than this is waiting to be written. */
 const QUEUE_BYTES = 256 * 1024;
+/** Part of a message raises no event, so the bytes are counted this often per timeout. */
+const STALL_CHECKS = 10;
 
 export interface SnapshotChunk {
   /** The next bytes of the database, or of the hash that follows it. */
@@ -62,10 +64,11 @@ export async function* streamSnapshot(
       signal.throwIfAborted();
       const startMs = performance.now();
       if (queue.length === 0) call.resume();
-      while (!hasNews()) {
+      for (let silentChecks = 0; !hasNews(); ) {
+        if (silentChecks === STALL_CHECKS) throw new SnapshotStalled(client.endpoint);
         const before = call.receivedBytes;
-        const isReady = await changed.until(hasNews, { timeoutMs: stalledMs, signal });
-        if (!isReady && call.receivedBytes === before) throw new SnapshotStalled(client.endpoint);
+        await changed.until(hasNews, { timeoutMs: stalledMs / STALL_CHECKS, signal });
+        silentChecks = call.receivedBytes === before ? silentChecks + 1 : 0;
       }
       if (end?.error !== undefined) throw end.error;
       const message = queue.shift();

@@ -22,7 +22,7 @@ export interface CallOptions {
   readonly tls?: TlsSource | undefined;
   /** Connects to this Unix socket. The URL then only names the server in errors. */
   readonly socketPath?: string;
-  /** Timeout for the response headers, and between two chunks of the body. Defaults to 5 s. */
+  /** Timeout for connecting, for the response headers, and between two chunks of the body. Defaults to 5 s. */
   readonly timeoutMs?: number;
   /** Reuses connections. By default each request has its own. */
   readonly agent?: Agent;
@@ -70,7 +70,8 @@ function send(url: string, options: CallOptions): Promise<IncomingMessage> {
       : { 'Content-Type': 'application/json', 'Content-Length': Buffer.byteLength(body) }),
   };
   const { agent = false } = options;
-  const common = { method, headers, agent, lookup, ...(signal === undefined ? {} : { signal }) };
+  // `setTimeout` alone would begin only once the connection is open.
+  const common = { method, headers, agent, lookup, timeout: timeoutMs, ...(signal && { signal }) };
   return new Promise((resolve, reject) => {
     const request =
       target.protocol === 'https:'
