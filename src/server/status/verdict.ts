@@ -234,7 +234,9 @@ function findFault(status: Status): Fault | undefined {
   const atSource = isFull && configuration === 'zookeeper' ? undefined : sourceFault(status);
   if (atSource !== undefined) return atSource;
   if (isFull) return logFullFault(status, configuration);
-  if (destination.blocked) return blockedFault(status);
+  // In replica mode, etcd-syncer does not lead the standby before it has the source's data.
+  const awaitsSnapshot = status.replica?.leading === false && status.bootstrap !== undefined;
+  if (destination.blocked && !awaitsSnapshot) return blockedFault(status);
   if (stall === undefined) return differenceFault(status);
   const action = ERROR_CODES.REPLICATION_STALLED.action;
   return { kind: 'stalled', ...stall, text: describeStall(stall), action };

@@ -146,6 +146,17 @@ describe('the verdict', () => {
     }
   });
 
+  test('is not bad in replica mode while a first copy keeps the standby without a leader', () => {
+    const verdict = verdictOf({
+      ...healthy,
+      phase: 'stalled',
+      destination: { ...healthy.destination, blocked: true },
+      bootstrap: { step: 'saving', index: 0, done: 1, total: 2, writes: 0, seconds: 20 },
+      replica: { leading: false, term: 1, index: 0, committed: 0, compared: 0, members: [] },
+    });
+    expect(verdict.state).toBe('warning');
+  });
+
   test('is good for a passive instance only when it follows the active one', () => {
     const writer = { name: 'one', url: 'http://one' };
     const ha = { role: 'standby', replica: 'two', writer, takeovers: 0 } as const;
