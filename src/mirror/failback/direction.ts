@@ -177,8 +177,9 @@ export class Direction {
     const source = await read(this.#isReversed ? 'destination' : 'source');
     if (source !== undefined && destination !== undefined)
       return this.#isReversed ? opposite({ source, destination }) : { source, destination };
-    this.#isPending = destination?.checkpoints.some(isPending) === true;
-    if (!hasTurned && !holdsOtherDirection(storedId, source, destination)) return undefined;
+    this.#isPending = (source ?? destination)?.checkpoints.some(isPending) === true;
+    const isInDoubt = this.#isPending || holdsOtherDirection(storedId, source, destination);
+    if (!hasTurned && !isInDoubt) return undefined;
     const onRetry = (error: SyncerError): void => void errors.record(error);
     const what = 'confirm the failback at both clusters';
     return await wait(until =>
