@@ -2,7 +2,7 @@ import type { EtcdCluster } from '../test/kit/cluster.ts';
 import { until as untilSoon } from '../test/kit/until.ts';
 import { lagsOf, pollRevision, watchValues } from './arrivals.ts';
 import { startSource } from './clusters.ts';
-import { type Contender, type Proxies } from './contenders.ts';
+import type { Contender, Proxies } from './contenders.ts';
 import { percentiles, quantile } from './measure.ts';
 import { forEachNumber, RawClient } from './raw-client.ts';
 import { meterOf, type Replica, untilReplicated } from './replica.ts';
