@@ -95,6 +95,7 @@ export class Direction {
     const checkpoint = checkpointBetween(current.source, current.destination);
     const hasFailedBack = hasReplaced(current);
     this.#isPending = isPending(checkpoint);
+    if (isReversed && !hasFailedBack) return;
     const wasAborted = this.#stored !== undefined && checkpoint?.promoted !== undefined;
     if (hasFailedBack || wasAborted) await this.#discardOtherDirection(current);
     await this.#store(isReversed, hasFailedBack ? current.source.clusterId : undefined);
@@ -192,7 +193,14 @@ export class Direction {
 
   /** Returns true if this process should replicate against the order of its options. */
   async #decide(reader: ClusterReader, sides: Sides): Promise<boolean> {
-    if (!hasReplaced(opposite(sides)) || this.#isServedElsewhere) return false;
+    if (this.#isServedElsewhere) return false;
+    if (!hasReplaced(opposite(sides))) {
+      // A cluster that was restored or moved has another ID, and says nothing about the direction.
+      const isSamePair =
+        sides.destination.clusterId === this.#stored?.sourceId &&
+        checkpointBetween(sides.source, sides.destination) !== undefined;
+      return this.#isReversed && !isSamePair;
+    }
     const { config, logger, signal } = this.#configured;
     const reverse = checkpointBetween(sides.destination, sides.source);
     const isUnused = reverse === undefined || isPending(reverse) || !isActive(reverse);
