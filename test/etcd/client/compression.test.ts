@@ -1,17 +1,17 @@
 import { gzipSync } from 'node:zlib';
 import { status } from '@grpc/grpc-js';
 import { pino } from 'pino';
-import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, test, vi } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { type CompressionMode, ResponseCompression } from '../../../src/etcd/client/compression.ts';
 import { FrameReader, frame, MessageTooLarge } from '../../../src/etcd/client/grpc-frames.ts';
 import { randomValue, registryValue } from '../../kit/registry-values.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 const json = registryValue(1, 100_000);
 const random = randomValue(1, 100_000);
 
-beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
-afterEach(() => void vi.useRealTimers());
+beforeEach(() => useFakeClock());
 
 /** A client on a link of 1 MB/s. Its event loop is idle whenever the clock advances. */
 function clientWith(mode: CompressionMode) {
