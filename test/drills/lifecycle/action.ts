@@ -36,6 +36,11 @@ export function isReplica({ mode }: Conditions): boolean {
   return mode === 'replica';
 }
 
+/** Whether the pair replicates only a prefix of clusters that have other tenants. */
+export function isShared({ scope }: Conditions): boolean {
+  return scope !== 'all';
+}
+
 export function isAdopted(conditions: Conditions): boolean {
   return isReplica(conditions) && conditions.setup === 'adopted';
 }

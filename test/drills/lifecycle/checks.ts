@@ -6,6 +6,7 @@ import type { Status } from '../../../src/server/status/status.ts';
 import { hashOf, membersListedBy } from '../../kit/peer-port.ts';
 import type { Member } from './member.ts';
 import type { Site } from './site.ts';
+import { checkTenants } from './tenants.ts';
 import type { World } from './world.ts';
 
 /*
@@ -14,6 +15,8 @@ import type { World } from './world.ts';
  */
 
 const FENCE_WATCH_MS = 8_000;
+/** Longer than the interval at which etcd-syncer polls an old source. */
+const OLD_SOURCE_WATCH_MS = 6_000;
 /** Only a released standby ever has this key. */
 export const RELEASED_KEY = '/released';
 
@@ -21,6 +24,7 @@ export const RELEASED_KEY = '/released';
 export async function checkUnderFaults(world: World): Promise<void> {
   await checkPrimaryServes(world);
   await checkVerdict(world);
+  await checkOldSourceVerdict(world);
   if (mustReplicate(world)) await checkReplicates(world);
 }
 
@@ -33,6 +37,9 @@ export async function checkRecovered(world: World): Promise<void> {
   await checkAcceptsWrites(world);
   await world.eventually('the pair to converge after a write', () => assertConverged(world));
   await checkLedger(world);
+  await world.secondPair?.check();
+  await checkTenants(world);
+  await checkOldSourceVerdict(world);
   if (world.isFenced) await checkFence(world.standby);
 }
 
@@ -63,6 +70,16 @@ async function checkVerdict(world: World): Promise<void> {
     const [active] = await world.observe();
     if (active?.status.phase !== 'replicating' || !isGreen(active.status)) return;
     await assertCaughtUp(world.isReplica ? world.standby.members : [world.standby.any]);
+  });
+}
+
+/** Mirror mode fences nothing, so an old source with a leader takes writes. */
+export async function checkOldSourceVerdict(world: World, ms = OLD_SOURCE_WATCH_MS): Promise<void> {
+  if (world.isReplica || !world.isPromoted || !world.standby.hasQuorum) return;
+  await world.eventually('the old source to have a leader', () => world.standby.any.revision());
+  await world.steadily('a warning that the old source takes writes', ms, async () => {
+    for (const { instance, status } of await world.observe())
+      ok(!isGreen(status), `${instance.name} is ${describe(status)}`);
   });
 }
 
@@ -116,7 +133,7 @@ function catchUpAssertion(world: World): (members: readonly Member[]) => Promise
 }
 
 /** Some warnings remain after the pair has recovered. The verdict lists any other problem first. */
-function isGreen({ verdict, replica, switchover, auth_held }: Status): boolean {
+export function isGreen({ verdict, replica, switchover, auth_held }: Status): boolean {
   const notices = [
     switchover?.attempt?.error?.message ?? 'the switchover was rolled back',
     `${auth_held.length} user and role changes have not been applied`,
@@ -129,14 +146,14 @@ function isGreen({ verdict, replica, switchover, auth_held }: Status): boolean {
   );
 }
 
-function describe(status: Status | undefined): string {
+export function describe(status: Status | undefined): string {
   if (status === undefined) return 'no instance responds';
   const { phase, verdict, last_errors } = status;
   return `${phase}, "${verdict?.text}" ${verdict?.detail} (last error: ${last_errors.at(-1)?.code ?? 'none'})`;
 }
 
 /** Asserts that no operation is in progress, and that every instance reports a healthy pair. */
-async function assertSettled(world: World): Promise<void> {
+export async function assertSettled(world: World): Promise<void> {
   const views = await world.observe();
   ok(views.length === world.instances.length, 'an instance does not respond');
   ok(
@@ -160,8 +177,8 @@ function isIdle({ phase, ha, switchover }: Status): boolean {
 
 async function assertConverged(world: World): Promise<void> {
   await assertSettled(world);
-  const { primary, standby, isPromoted, isReplica } = world;
-  await assertMemberLists(primary, isPromoted ? [] : ['learner']);
+  const { primary, standby, isPromoted, isReplica, conditions } = world;
+  await assertMemberLists(primary, isPromoted || conditions.source === 'watch' ? [] : ['learner']);
   if (!isPromoted) await assertMemberLists(standby, await expectedVirtualUrls(world));
   const contentsOf = async (member: Member): Promise<string> => {
     if (isReplica) return await hashOf(member.server);

@@ -50,7 +50,7 @@ export class Clients {
     const member = site.at(turn);
     const key = `/scratch/${turn % 7}`;
     if (turn % 10 === 0) await member.put(key, String(turn));
-    else if (turn % 10 === 5) await member.call('KV/DeleteRange', { key: Buffer.from(key) });
+    else if (turn % 10 === 5) await member.delete(key);
     else await this.write(member, turn % 10 === 1 ? LEASE.ID : undefined);
   }
 

@@ -41,6 +41,7 @@ export const STANDBY_ONLY: Action = {
       '--json',
       `--mode=${conditions.mode}`,
       target,
+      ...world.prefixOptions(primary),
       ...certificateFlags(identity, world.isManual ? [] : ['dest']),
       ...certificateFlags(identity, world.isReplica ? ['peer'] : []),
     ];

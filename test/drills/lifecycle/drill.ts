@@ -2,7 +2,7 @@ import useMemory from '../../kit/in-memory.ts';
 import { canCreateSites, SITES_REQUIREMENT } from '../../kit/sites/supported.ts';
 import { type Drill, type DrillOptions, type Findings, releaseFor } from '../findings.ts';
 import { generateLife } from './generate.ts';
-import { parseLife, printLife } from './life.ts';
+import { PLAIN_MIRROR, parseLife, printLife } from './life.ts';
 import { runLife } from './run.ts';
 
 export const lifecycle: Drill = {
@@ -26,8 +26,9 @@ export const lifecycle: Drill = {
 async function runSeed(seed: number, options: DrillOptions, findings: Findings): Promise<void> {
   const given = parseLife(options.life);
   const isReplay = given.steps.length > 0;
-  // The replays of releases without adoption do not name a setup.
-  const fixed = isReplay ? { setup: 'manual' as const, ...given.conditions } : given.conditions;
+  // A replay from an older release does not name the conditions that were added since.
+  const unnamed = isReplay && { setup: 'manual' as const, ...PLAIN_MIRROR };
+  const fixed = { ...unnamed, ...given.conditions };
   const generated = generateLife(seed, options.episodes, fixed);
   const life = isReplay ? { ...generated, steps: given.steps } : generated;
   const programs = releaseFor(options, seed);

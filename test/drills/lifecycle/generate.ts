@@ -1,21 +1,24 @@
 import { Dice } from '../../oracle/dice.ts';
-import type { Action, Stage } from './action.ts';
+import { type Action, isReplica, type Stage } from './action.ts';
 import { FAULTS, WAIT } from './faults.ts';
 import {
   CONDITIONS,
   type Conditions,
   type Life,
+  MIRROR_CONDITIONS,
   ON_LOOPBACK,
+  PLAIN_MIRROR,
   SITE_CONDITIONS,
   type Step,
 } from './life.ts';
+import { MIRROR_EVENTS } from './mirror-events.ts';
 import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
 import { RECOVER } from './recover.ts';
 
 /**
  * Turns a seed into a life. Each episode is an operation with faults before, during or after it,
- * and ends with `recover`.
+ * and ends with `recover`. In mirror mode, it begins with up to three events.
  */
 export function generateLife(
   seed: number,
@@ -25,12 +28,10 @@ export function generateLife(
   const dice = new Dice(seed);
   const isOnSites = fixed.network === 'sites';
   const possibleFaults = isOnSites ? [...FAULTS, ...NETWORK_FAULTS] : FAULTS;
-  const drawn = Object.entries({ ...CONDITIONS, ...(isOnSites && SITE_CONDITIONS) }).map(
-    ([name, values]) => [name, dice.pick<unknown>(values)],
-  );
-  const conditions: Conditions = { ...ON_LOOPBACK, ...Object.fromEntries(drawn), ...fixed };
+  const conditions = drawConditions(dice, fixed);
+  const events = isReplica(conditions) ? [] : MIRROR_EVENTS;
   // A life that favors a few actions combines them in more ways than an even mix would.
-  const weighted = [...OPERATIONS, ...possibleFaults].map(
+  const weighted = [...OPERATIONS, ...possibleFaults, ...events].map(
     row => [row.weight * dice.pick([1, 1, 4]), row] as const,
   );
   const steps: Step[] = [];
@@ -62,6 +63,7 @@ export function generateLife(
   };
 
   for (let episode = 0; episode < episodes; episode += 1) {
+    if (events.length > 0) for (let i = dice.roll(4); i > 0; i -= 1) add(choose(events));
     const faults = dice.pick([0, 0, 0, 1, 1, 2]);
     addFaults(faults);
     if (faults === 0) addOperation(choose(OPERATIONS), false);
@@ -70,4 +72,15 @@ export function generateLife(
     add(RECOVER);
   }
   return { conditions, steps };
+}
+
+function drawConditions(dice: Dice, fixed: Partial<Conditions>): Conditions {
+  const draw = (table: Readonly<Record<string, readonly unknown[]>>) =>
+    Object.fromEntries(Object.entries(table).map(([name, values]) => [name, dice.pick(values)]));
+  const drawn = draw({ ...CONDITIONS, ...(fixed.network === 'sites' && SITE_CONDITIONS) });
+  const { source = 'raft', scope = 'all' } = fixed;
+  const mode = fixed.mode ?? (source === 'raft' && scope === 'all' ? drawn.mode : 'mirror');
+  // Mirror mode replicates users itself, so more of its lives have them.
+  const mirror = mode === 'mirror' && draw({ ...MIRROR_CONDITIONS, auth: [false, true, true] });
+  return { ...ON_LOOPBACK, ...drawn, mode, ...PLAIN_MIRROR, ...mirror, ...fixed } as Conditions;
 }

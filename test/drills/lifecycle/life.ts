@@ -22,6 +22,18 @@ export const CONDITIONS = {
   forwarding: [false, true],
 } as const;
 
+/** Drawn only for a life in mirror mode. */
+export const MIRROR_CONDITIONS = {
+  source: ['raft', 'raft', 'watch'],
+  /** The keys that are replicated. With a prefix, each cluster has another tenant too. */
+  scope: ['all', 'prefix', 'renamed'],
+  /** With `restart`, the operator swaps the options after each failback, as older releases require. */
+  failback: ['in-place', 'in-place', 'in-place', 'restart'],
+} as const;
+
+/** For replica mode, and for a replay that does not name them. */
+export const PLAIN_MIRROR = { source: 'raft', scope: 'all', failback: 'in-place' } as const;
+
 /** Drawn only for a life with `network=sites`. */
 export const SITE_CONDITIONS = {
   tls: [false, true],
@@ -36,6 +48,7 @@ export const ON_LOOPBACK = { network: 'loopback', tls: false, names: false, path
 
 const ALL_CONDITIONS = {
   ...CONDITIONS,
+  ...MIRROR_CONDITIONS,
   network: ['loopback', 'sites'],
   ...SITE_CONDITIONS,
 } as const;

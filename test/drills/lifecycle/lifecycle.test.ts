@@ -4,6 +4,7 @@ import { generateLife } from './generate.ts';
 import { Ledger } from './ledger.ts';
 import { parseLife, printLife } from './life.ts';
 import type { StoredKey } from './member.ts';
+import { MIRROR_EVENTS } from './mirror-events.ts';
 import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
 import { actionOf } from './run.ts';
@@ -28,11 +29,22 @@ describe.each([
     const reached = new Set(
       lives.flatMap(({ steps }) => steps.map(({ name, phase }) => `${name}@${phase}`)),
     );
-    const all = [...OPERATIONS, ...faults].flatMap(({ name, phases = [] }) =>
+    const events = MIRROR_EVENTS.filter(
+      ({ name }) => network === 'loopback' || name !== 'moved-address',
+    );
+    const all = [...OPERATIONS, ...faults, ...events].flatMap(({ name, phases = [] }) =>
       [undefined, ...phases].map(phase => `${name}@${phase}`),
     );
     expect(all.filter(each => !reached.has(each))).toEqual([]);
   });
+});
+
+test.each([{ source: 'watch' }, { scope: 'renamed' }] as const)('%o implies mirror mode', fixed => {
+  const modes = Array.from(
+    { length: 20 },
+    (_, seed) => generateLife(seed, 0, fixed).conditions.mode,
+  );
+  expect(new Set(modes)).toEqual(new Set(['mirror']));
 });
 
 test.each(['a=2', 'cut:primary', 'cut:primary:up', 'switchover@saving'])(

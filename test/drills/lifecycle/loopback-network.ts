@@ -83,6 +83,15 @@ export class LoopbackNetwork implements Network {
     for (const relay of this.#relays.keys()) relay.dropHeld();
   }
 
+  /** Makes an advertised URL lead to another server, and closes its connections. */
+  redirect(url: string, target: string): void {
+    for (const relay of this.#relays.keys()) {
+      if (relay.url !== url) continue;
+      relay.target = target;
+      relay.reset();
+    }
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     for (const relay of this.#relays.keys()) await relay[Symbol.asyncDispose]();
   }

@@ -18,11 +18,14 @@ export interface StoredKey {
 export class Member implements AsyncDisposable {
   readonly server: EtcdMember;
   readonly advertisedClientUrl: string;
+  readonly #keyRoot: string;
   readonly #client: MemberClient;
   #initialFlags: readonly string[] = [];
   #token: string | undefined;
 
-  constructor(server: EtcdMember, advertisedClientUrl: string) {
+  /** @param keyRoot `put`, `delete` and `keys` name keys without this prefix */
+  constructor(server: EtcdMember, advertisedClientUrl: string, keyRoot: string) {
+    this.#keyRoot = keyRoot;
     this.server = server;
     this.advertisedClientUrl = advertisedClientUrl;
     this.#client = new MemberClient(server.clientUrl);
@@ -85,19 +88,43 @@ export class Member implements AsyncDisposable {
   /** Returns the write's revision. */
   async put(key: string, value: string, lease = '0'): Promise<number> {
     return revisionIn(
-      await this.call('KV/Put', { key: Buffer.from(key), value: Buffer.from(value), lease }),
+      await this.call('KV/Put', { key: this.#stored(key), value: Buffer.from(value), lease }),
     );
+  }
+
+  async delete(key: string): Promise<void> {
+    await this.call('KV/DeleteRange', { key: this.#stored(key) });
   }
 
   /** Reads all keys that the drill's clients wrote, which begin with a slash. */
   async keys(): Promise<StoredKey[]> {
-    const range = { key: Buffer.from('/'), range_end: Buffer.from('0') };
-    return (await this.call<{ kvs: StoredKey[] }>('KV/Range', range)).kvs;
+    const range = { key: this.#stored('/'), range_end: this.#stored('0') };
+    const { kvs } = await this.call<{ kvs: StoredKey[] }>('KV/Range', range);
+    return kvs.map(each => ({ ...each, key: each.key.subarray(this.#keyRoot.length) }));
+  }
+
+  /** Reads a key by its full name, which may be outside the pair's scope. */
+  async get(key: string): Promise<StoredKey | undefined> {
+    return (await this.call<{ kvs: StoredKey[] }>('KV/Range', { key: Buffer.from(key) })).kvs[0];
+  }
+
+  async acceptsLogin(name: string, password: string): Promise<boolean> {
+    try {
+      await this.#client.call('Auth/Authenticate', { name, password }, undefined, CALL_MS);
+      return true;
+    } catch (error) {
+      if (refusalOf(error).includes('invalid user ID or password')) return false;
+      throw error;
+    }
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.kill();
     this.#client.close();
+  }
+
+  #stored(key: string): Buffer {
+    return Buffer.from(this.#keyRoot + key);
   }
 
   async #send<Response>(method: string, request: Fields): Promise<Response> {

@@ -5,7 +5,8 @@ import { RELEASE, STANDBY_ONLY } from './disasters.ts';
 import { failOver, switchClients } from './failover.ts';
 import type { Step } from './life.ts';
 import { REPLACE, RESIZE } from './membership.ts';
-import { reverseMirror, stop } from './procedures.ts';
+import { stop } from './procedures.ts';
+import { REVERSE } from './reverse.ts';
 import type { World } from './world.ts';
 
 /** What an operator does on purpose. */
@@ -76,16 +77,7 @@ export const OPERATIONS: readonly Action[] = [
     isPossible: world => world.isPromoted && hasInstance(world),
     run: changeRoles,
   },
-  {
-    name: 'reverse',
-    weight: 30,
-    from: 'promoted',
-    to: 'replicating',
-    appliesTo: conditions => !isReplica(conditions),
-    isPossible: ({ isPromoted, primary, standby, network }) =>
-      isPromoted && standby.isComplete && primary.hasQuorum && network.isConnected,
-    run: reverseMirror,
-  },
+  REVERSE,
   {
     name: 'takeover',
     weight: 4,

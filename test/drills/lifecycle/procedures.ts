@@ -1,6 +1,6 @@
 import { ok } from 'node:assert/strict';
 import { type ListedMember, membersListedBy } from '../../kit/peer-port.ts';
-import { isAdopted } from './action.ts';
+import { isAdopted, isShared } from './action.ts';
 import { LEASE } from './clients.ts';
 import { Instance } from './instance.ts';
 import { type Member, ROOT } from './member.ts';
@@ -9,7 +9,7 @@ import type { World } from './world.ts';
 
 /* The manual's procedures. Each names the section that it follows. */
 
-/** replica-mode.md, "Set up the standby", and high-availability.md. */
+/** replica-mode.md, "Set up the standby", and high-availability.md. Starts no instance. */
 export async function install(world: World): Promise<void> {
   const { conditions, network, instances, primary, standby, isReplica } = world;
   const logins = isReplica ? ['SOURCE'] : ['SOURCE', 'DEST'];
@@ -26,8 +26,8 @@ export async function install(world: World): Promise<void> {
     await site.create(site === standby && world.isManual ? world.manualUrls(site) : []);
   }
   await ensure(world, primary, 'Lease/LeaseGrant', LEASE);
-  // Two empty clusters do not show which is the primary.
-  if (isAdopted(conditions))
+  // Two empty clusters do not show which is the primary, and a prefix without keys is a warning.
+  if (isAdopted(conditions) || isShared(conditions))
     await world.eventually('a write', () => world.clients.write(primary.any));
   for (const site of isReplica ? [primary] : world.sites) {
     if (!conditions.auth) continue;
@@ -36,7 +36,6 @@ export async function install(world: World): Promise<void> {
     await ensure(world, site, 'Auth/UserGrantRole', { user: ROOT.name, role: 'root' });
     await ensure(world, site, 'Auth/AuthEnable', {});
   }
-  startInstances(world);
 }
 
 /** Starts the stopped instances, with the current addresses. */
@@ -114,31 +113,12 @@ export async function untilListening(world: World, site: Site): Promise<void> {
 /** maintenance.md, "The disk is lost", and switchover.md, "Afterwards". */
 export async function replaceInstanceDisk(world: World, instance: Instance): Promise<void> {
   await instance.loseDisk();
-  if (world.instances.length === 1) {
+  // In mirror mode, the clusters tell a new instance the direction.
+  if (world.isReplica && world.instances.length === 1) {
     if (world.isReversed) await removeLearner(world, world.primary);
     world.resetDirection();
   }
   world.configure(instance);
   instance.start();
   await world.eventually(`${instance.name} to start`, () => instance.syncer.status());
-}
-
-/** failback.md, "In mirror mode". The instances keep their data directories. */
-export async function reverseMirror(world: World): Promise<void> {
-  const { instances } = world;
-  const [first] = instances;
-  ok(first);
-  await world.eventually('failback to succeed', async () => {
-    const command = first.commandWithOptions(['failback', '--yes', '--json']);
-    ok((await command.exited()) === 0, command.stderr.slice(-600));
-  });
-  for (const instance of instances) await instance.kill();
-  world.resetDirection();
-  world.isPromoted = false;
-  for (const instance of instances) {
-    world.configure(instance);
-    instance.start();
-    // An instance that reaches neither cluster when it starts cannot recognize the failback.
-    await instance.syncer.until(({ phase }) => phase !== 'starting');
-  }
 }

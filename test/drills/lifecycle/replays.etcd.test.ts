@@ -2,11 +2,12 @@
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
-import { type Conditions, ON_LOOPBACK, parseLife } from './life.ts';
+import { type Conditions, ON_LOOPBACK, PLAIN_MIRROR, parseLife } from './life.ts';
 import { runLife } from './run.ts';
 
 const PLAIN: Conditions = {
   ...ON_LOOPBACK,
+  ...PLAIN_MIRROR,
   mode: 'replica',
   setup: 'manual',
   a: 1,

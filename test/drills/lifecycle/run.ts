@@ -7,16 +7,18 @@ import { checkRecovered } from './checks.ts';
 import { FAULTS, WAIT } from './faults.ts';
 import { type Conditions, type Life, printLife, printStep, type Step } from './life.ts';
 import { LoopbackNetwork } from './loopback-network.ts';
+import { MIRROR_EVENTS } from './mirror-events.ts';
 import type { Network } from './network.ts';
 import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
-import { install } from './procedures.ts';
+import { install, startInstances } from './procedures.ts';
 import { RECOVER } from './recover.ts';
 import { SitesNetwork } from './sites-network.ts';
+import { addTenants } from './tenants.ts';
 import { World, type WorldOptions } from './world.ts';
 
 const ALL_FAULTS = [...FAULTS, ...NETWORK_FAULTS];
-const ACTIONS: readonly Action[] = [...OPERATIONS, ...ALL_FAULTS, WAIT, RECOVER];
+const ACTIONS: readonly Action[] = [...OPERATIONS, ...ALL_FAULTS, ...MIRROR_EVENTS, WAIT, RECOVER];
 /** Read at import, before the drill moves its temporary files to a folder that it removes. */
 const LOGS = join(tmpdir(), 'etcd-syncer-failed-life-');
 
@@ -38,6 +40,8 @@ export async function runLife(
   const taken: Step[] = [];
   try {
     await install(world);
+    if (!world.isReplica) await addTenants(world);
+    startInstances(world);
     await checkRecovered(world);
     world.clients.start();
     for (const { step, action } of planned) {

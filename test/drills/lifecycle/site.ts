@@ -1,6 +1,9 @@
+import { renameSync } from 'node:fs';
+import { join } from 'node:path';
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
-import { EtcdMember } from '../../kit/cluster.ts';
+import { cleanEnvironment, EtcdMember } from '../../kit/cluster.ts';
 import { type ListedMember, membersListedBy } from '../../kit/peer-port.ts';
+import { runCommand } from '../../kit/run-command.ts';
 import type { SiteName } from '../../kit/sites/addresses.ts';
 import { Member } from './member.ts';
 import type { Network } from './network.ts';
@@ -11,13 +14,22 @@ export const RETAINED_ENTRIES = 300;
 /** One etcd cluster, whose role and members change during its life. */
 export class Site implements AsyncDisposable {
   readonly name: SiteName;
+  /** What precedes the names of the pair's keys here. It is empty if the pair has all keys. */
+  readonly keyRoot: string;
   members: readonly Member[] = [];
   readonly #programs: EtcdBinaries;
   readonly #dir: string;
   readonly #network: Network;
   readonly #created: Member[] = [];
 
-  constructor(name: SiteName, programs: EtcdBinaries, dir: string, network: Network) {
+  constructor(
+    name: SiteName,
+    keyRoot: string,
+    programs: EtcdBinaries,
+    dir: string,
+    network: Network,
+  ) {
+    this.keyRoot = keyRoot;
     this.name = name;
     this.#programs = programs;
     this.#dir = dir;
@@ -65,7 +77,7 @@ export class Site implements AsyncDisposable {
     ];
     const name = `${this.name}${this.#created.length}`;
     const server = new EtcdMember(name, etcd, this.#dir, host.placement, flags, {}, host.peerUrl);
-    const member = new Member(server, host.clientUrl);
+    const member = new Member(server, host.clientUrl, this.keyRoot);
     this.#created.push(member);
     this.members = [...this.members, member];
     return member;
@@ -97,6 +109,32 @@ export class Site implements AsyncDisposable {
   async create(virtualUrls: readonly string[] = []): Promise<void> {
     await Promise.all(this.members.map(member => member.loseDisk()));
     for (const member of this.members) member.bootstrap(this.initialCluster(virtualUrls), 'new');
+  }
+
+  /** Replaces the cluster with one that has its data and a new ID. Returns a way to undo that. */
+  async restoreFromBackup(): Promise<() => Promise<void>> {
+    const { etcdutl, etcdctl } = this.#programs;
+    const original = ({ server }: Member): string => `${server.dataDir}.original`;
+    await this.kill();
+    for (const member of this.members) renameSync(member.server.dataDir, original(member));
+    for (const { name, server } of this.members) {
+      const args = [
+        ...['snapshot', 'restore', join(original(this.at(0)), 'member', 'snap', 'db')],
+        '--skip-hash-check',
+        `--name=${name}`,
+        `--data-dir=${server.dataDir}`,
+        `--initial-cluster=${this.initialCluster([])}`,
+        '--initial-cluster-token=restored',
+        `--initial-advertise-peer-urls=${server.advertisedPeerUrl}`,
+      ];
+      await runCommand(etcdutl ?? etcdctl, args, { env: cleanEnvironment() });
+    }
+    this.start();
+    return async () => {
+      await Promise.all(this.members.map(member => member.loseDisk()));
+      for (const member of this.members) renameSync(original(member), member.server.dataDir);
+      this.start();
+    };
   }
 
   start(): void {

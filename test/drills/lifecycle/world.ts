@@ -11,11 +11,18 @@ import { Clients } from './clients.ts';
 import type { Instance } from './instance.ts';
 import type { Conditions } from './life.ts';
 import type { Network, VirtualPort } from './network.ts';
+import type { SecondPair } from './second-pair.ts';
 import { Site } from './site.ts';
+import type { Tenant } from './tenants.ts';
 import { certificateFlags } from './tls.ts';
 
 export const LOG_MAX_BYTES = 2 * 1024 ** 2;
 const RETRY_MS = 200;
+const KEY_ROOTS = {
+  all: { a: '', b: '' },
+  prefix: { a: '/shop', b: '/shop' },
+  renamed: { a: '/shop', b: '/dr/shop' },
+} as const;
 
 export interface WorldOptions {
   readonly programs: EtcdBinaries;
@@ -47,6 +54,9 @@ export class World implements AsyncDisposable {
   readonly sites: readonly [Site, Site];
   readonly instances: Instance[] = [];
   readonly clients: Clients;
+  /** Empty in replica mode. */
+  readonly tenants: Tenant[] = [];
+  secondPair: SecondPair | undefined;
   primary: Site;
   /** True from a promotion until a failback. Meanwhile, `standby` is the old primary. */
   isPromoted = false;
@@ -69,9 +79,10 @@ export class World implements AsyncDisposable {
     this.network = network;
     this.log = log;
     this.#timeoutMs = timeoutMs;
+    const roots = KEY_ROOTS[conditions.scope];
     this.sites = [
-      new Site('a', programs, this.#dir, this.network),
-      new Site('b', programs, this.#dir, this.network),
+      new Site('a', roots.a, programs, this.#dir, this.network),
+      new Site('b', roots.b, programs, this.#dir, this.network),
     ];
     this.primary = this.sites[0];
     this.#configuredSource = this.primary;
@@ -120,6 +131,13 @@ export class World implements AsyncDisposable {
       .map(port => port.advertise);
   }
 
+  /** The options that select the pair's keys, for replication from `source`. */
+  prefixOptions(source: Site): string[] {
+    const [from, to] = [source.keyRoot, this.#otherThan(source).keyRoot];
+    if (from === '') return [];
+    return [`--prefix=${from}/`, ...(from === to ? [] : [`--dest-prefix=${to}/`])];
+  }
+
   /** From now on, the instances' options will name the primary as the source. */
   resetDirection(): void {
     this.#configuredSource = this.primary;
@@ -144,7 +162,8 @@ export class World implements AsyncDisposable {
     ];
     instance.options = [
       `--mode=${mode}`,
-      '--join',
+      this.conditions.source === 'raft' ? '--join' : '--source=watch',
+      ...this.prefixOptions(source),
       '--after-promote',
       `--source-endpoints=${source.clientUrls}`,
       `--log-max-size=${LOG_MAX_BYTES}`,
@@ -193,6 +212,14 @@ export class World implements AsyncDisposable {
     return result as T;
   }
 
+  /** Waits until `assertion` has held for `ms` without a break, because a verdict lags. */
+  async steadily(what: string, ms: number, assertion: () => Promise<void>): Promise<void> {
+    await this.eventually(what, async () => {
+      for (const endMs = Date.now() + ms; Date.now() < endMs; await sleep(RETRY_MS))
+        await assertion();
+    });
+  }
+
   /** Polls faster than `eventually`, for a moment at which a fault is to strike. */
   async until(what: string, condition: () => boolean | Promise<boolean>): Promise<void> {
     await until(condition, what, this.#timeoutMs);
@@ -202,7 +229,7 @@ export class World implements AsyncDisposable {
   async saveLogs(folder: string): Promise<void> {
     for (const name of readdirSync(this.#dir).filter(each => each.endsWith('.log')))
       cpSync(join(this.#dir, name), join(folder, name));
-    for (const instance of this.instances) {
+    for (const instance of this.instances.concat(this.secondPair?.instance ?? [])) {
       const status = JSON.stringify((await instance.status()) ?? null, undefined, 2);
       writeFileSync(join(folder, `${instance.name}.log`), instance.syncer.output, { mode: 0o600 });
       writeFileSync(join(folder, `${instance.name}.json`), status, { mode: 0o600 });
@@ -211,6 +238,7 @@ export class World implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.clients.stop();
+    await this.secondPair?.instance[Symbol.asyncDispose]();
     for (const part of [...this.instances, ...this.sites, this.network])
       await part[Symbol.asyncDispose]();
     rmSync(this.#dir, { recursive: true, force: true });
