@@ -23,6 +23,8 @@ const FIRST_ATTEMPTS: Readonly<Record<string, (world: World) => Promise<void>>> 
     await untilTurned(world);
     await Promise.all(world.instances.map(instance => instance.kill()));
     startInstances(world);
+    for (const { name, syncer } of world.instances)
+      await world.eventually(`${name} to start`, () => syncer.status());
   },
   /** The abort races with the reverse direction, and may be too late. */
   async aborted(world) {
