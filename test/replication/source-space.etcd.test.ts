@@ -71,6 +71,8 @@ test.each(releases)(
       `--source-endpoints=${source.endpoints[0]}`,
       `--dest-endpoints=${destination.endpoints[0]}`,
       `--initial-advertise-peer-urls=${link.url}`,
+      // A download in gzip would bypass the slow link.
+      '--compression=off',
     ]);
     link.target = syncer.peerUrl;
     // At this rate the snapshot takes three minutes, in which the writes add up to several times
