@@ -66,7 +66,7 @@ export function oldSourceOfMirror(
   };
 }
 
-/** A checkpoint that had ended before this promotion is left over from an earlier failback. */
+/** A checkpoint that had ended before this promotion belongs to an earlier failback. */
 async function hasReverseCheckpoint(
   client: EtcdClient,
   key: Uint8Array,

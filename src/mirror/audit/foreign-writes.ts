@@ -12,7 +12,7 @@ const MAX_OWN_REVISIONS = 1_000_000;
 
 /**
  * Lists the keys that others have written at the destination. Each of this pair's transactions also
- * puts the checkpoint. So if the revision has grown no more than that key's version, nobody else has
+ * puts the checkpoint. So if the revision has grown no more than that key's version, no other client has
  * written, and one read proves it. Only a destination that has other writers is watched.
  */
 export class ForeignWrites implements Disposable {

@@ -35,7 +35,7 @@ export interface KeyAuditOptions {
 }
 
 /**
- * Verifies continuously that nobody else has changed a replicated key at the destination. It asks
+ * Verifies continuously that no other client has changed a replicated key at the destination. It asks
  * which keys others have written, and compares those with the local state. If their writes have been
  * compacted, it compares all keys. It never reads the source, and repairs nothing.
  */
