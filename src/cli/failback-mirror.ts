@@ -82,7 +82,9 @@ async function carryOut(
   process.stderr.write(
     `The old source is not being overwritten yet, because ${printable(obstacle)}.\n`,
   );
-  const steps = nextSteps(loaded, service && prepared.files, process.env);
+  // Only a release from before the verdict's conditions has to be restarted with other options.
+  const isOlder = service !== undefined && service.conditions === undefined;
+  const steps = nextSteps(loaded, isOlder ? prepared.files : undefined, process.env);
   return { ...prepared, reversed: false, next_steps: steps };
 }
 
