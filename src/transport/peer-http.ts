@@ -209,13 +209,15 @@ export class PeerHttp {
     { pooled, signal }: { readonly pooled: boolean; readonly signal?: AbortSignal },
   ): ClientRequest {
     const options = { method, headers, lookup, ...(signal === undefined ? {} : { signal }) };
+    // Unlike `setTimeout`, this option also covers connecting.
+    const dedicated = { ...options, agent: false, timeout: UPLOAD_IDLE_MS };
     if (url.startsWith('https:')) {
       const tlsOptions = this.#currentTlsOptions();
-      if (!pooled) return httpsRequest(url, { ...options, agent: false, ...tlsOptions });
+      if (!pooled) return httpsRequest(url, { ...dedicated, ...tlsOptions });
       this.#https ??= new HttpsAgent({ keepAlive: true, timeout: IDLE_MS, ...tlsOptions });
       return httpsRequest(url, { ...options, agent: this.#https });
     }
-    return httpRequest(url, { ...options, agent: pooled ? this.#http : false });
+    return httpRequest(url, pooled ? { ...options, agent: this.#http } : dedicated);
   }
 
   /** Without a shared context, Node.js parses the certificates and the key for each connection. */
