@@ -1,13 +1,14 @@
 import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
-import { SyncerError } from '../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { createLogger } from '../base/logger.ts';
 import { printable } from '../base/util/printable.ts';
-import { contextOf } from '../config/context.ts';
+import { type Context, contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import { removeStoredLearner } from '../learner/membership/remove-learner.ts';
 import { isMarkedPromoted } from '../replica/records/end-markers.ts';
 import { releaseStandby } from '../replica/setup/release-standby.ts';
+import { removeSharedLearner } from '../sources/raft/ha/remove-shared-learner.ts';
 import { recordLeft } from '../storage/data-dir/left-learner.ts';
 import { interruptSignal, stderrLogger } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
@@ -29,6 +30,9 @@ In replica mode, the standby has no leader afterwards unless it is released. A r
 the data, and both clusters accept writes. To move clients to it, use \`promote\` or \`switchover\` instead. If the
 release is interrupted, run it again.`;
 
+const ASK_OTHERS =
+  'With --ha, another instance may have added a newer learner: run this command there too.';
+
 export function leaveCommand(parent: Command): void {
   addOptions(parent.command('leave'), 'leave')
     .description("remove etcd-syncer's learner from the source; a running etcd-syncer then exits")
@@ -38,22 +42,50 @@ export function leaveCommand(parent: Command): void {
     )
     .addHelpText('after', EXAMPLES)
     .action(async options => {
-      if (options.releaseStandby === true) return await leaveBoth(configOf(options));
-      const config = await inCurrentDirection(configOf(options));
-      const logger = createLogger({ level: config.logLevel, format: config.logFormat });
-      const { memberId, wasMember } = await removeStoredLearner(contextOf(config, logger));
-      await recordLeft(config.dataDir, memberId);
-      const id = memberId.toString(16);
-      process.stdout.write(
-        wasMember
-          ? `Removed learner ${id} from the source.\n`
-          : `Learner ${id} is no longer a member of the source. With --ha, another instance may have added a newer one: run this command there too.\n`,
-      );
-      if (config.mode === 'replica' && !(await isMarkedPromoted(config.dataDir)))
-        process.stderr.write(
-          'The standby has no leader. To make it writable, add --release-standby.\n',
-        );
+      const leave = options.releaseStandby === true ? leaveBoth : leaveSource;
+      await leave(configOf(options));
     });
+}
+
+async function leaveSource(given: Config): Promise<void> {
+  const config = await inCurrentDirection(given);
+  const logger = createLogger({ level: config.logLevel, format: config.logFormat });
+  const context = contextOf(config, logger);
+  const identity = await config.dataDir.identity.read();
+  const own = identity && (await removeStoredLearner(context));
+  if (own !== undefined) await recordLeft(config.dataDir, own.memberId);
+  const { removed, note } = own?.wasMember ? { removed: own.memberId } : await leaveShared(context);
+  if (removed !== undefined)
+    process.stdout.write(`Removed learner ${removed.toString(16)} from the source.\n`);
+  else if (own !== undefined)
+    process.stdout.write(
+      `Learner ${own.memberId.toString(16)} is no longer a member of the source.\n`,
+    );
+  if (note !== undefined) process.stdout.write(`${printable(note)}\n`);
+  if (own === undefined && removed === undefined)
+    throw new SyncerError('DATA_DIR', `no learner is recorded in ${config.dataDir}`);
+  if (config.mode === 'replica' && !(await isMarkedPromoted(config.dataDir)))
+    process.stderr.write(
+      'The standby has no leader. To make it writable, add --release-standby.\n',
+    );
+}
+
+/** Under --ha, another instance may have added a newer learner than this data directory's. */
+async function leaveShared(context: Context): Promise<{ removed?: bigint; note?: string }> {
+  const { sourceEndpoints, destEndpoints, dataDir } = context.config;
+  // In replica mode, the standby has no record of the learner.
+  if (sourceEndpoints.length === 0 || destEndpoints.length === 0 || existsSync(dataDir.standby))
+    return { note: ASK_OTHERS };
+  try {
+    const shared = await removeSharedLearner(context);
+    if (shared === undefined) return {};
+    if (shared.usedBy === undefined) return { removed: shared.memberId };
+    return {
+      note: `Learner ${shared.memberId.toString(16)} remains, because instance ${shared.usedBy} is using it. Stop every instance, and repeat this command.`,
+    };
+  } catch (error) {
+    return { note: `${ASK_OTHERS} It could not be looked up: ${toSyncerError(error).message}` };
+  }
 }
 
 async function leaveBoth(config: Config): Promise<void> {

@@ -132,9 +132,9 @@ export const maintenance: Step = async (pair, results) => {
 
 export const uninstall: Step = async (pair, results) => {
   const { mode, release, primary, standby } = pair;
-  const { active } = await release.settle();
+  await release.settle();
   await stopService(pair);
-  if (mode === 'mirror') await release.exec(active, 'leave');
+  if (mode === 'mirror') await release.exec(PODS[0], 'leave');
   else for (const pod of PODS) await release.exec(pod, 'leave', '--release-standby');
   await release.uninstall();
   for (const etcd of [primary, standby]) {

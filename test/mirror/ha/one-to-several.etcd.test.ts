@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';
 import { HaPair, isActive, isWarm } from '../../kit/ha-pair.ts';
+import { Program } from '../../kit/program.ts';
 
 const release = (await availableReleases()).at(-1);
 if (release === undefined) throw new Error('no etcd release is available: see `npm run etcd`');
@@ -33,4 +34,32 @@ test('keeps the learner when --ha is turned on and off, and names it to another 
   second.start(['--ha=false']);
   expect(await second.exited()).toBe(3);
   expect(second.output).toContain(`etcdctl member remove ${learner?.id} --endpoints=`);
+});
+
+test('`leave` removes the learner that another instance added, once that one has stopped', async () => {
+  await using instances = await HaPair.start({ source: programs, destination: programs });
+  const [first, second] = [instances.at(0), instances.at(1)];
+  const leave = async () => {
+    await using program = new Program([
+      'leave',
+      `--source-endpoints=${instances.source.endpoints}`,
+      `--dest-endpoints=${instances.destination.endpoints}`,
+      `--data-dir=${first.dataDir}`,
+    ]);
+    expect(await program.exited(), program.stderr).toBe(0);
+    return program.stdout;
+  };
+  first.start();
+  await first.caughtUp();
+  await first.kill('SIGTERM');
+  await leave();
+  second.start();
+  await second.caughtUp();
+  const [learner] = await instances.learners();
+
+  expect(await leave()).toContain(`Learner ${learner?.id} remains`);
+  expect(await instances.learners()).toEqual([learner]);
+  await second.kill('SIGTERM');
+  expect(await leave()).toContain(`Removed learner ${learner?.id}`);
+  expect(await instances.learners()).toEqual([]);
 });

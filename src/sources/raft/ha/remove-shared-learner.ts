@@ -1,0 +1,42 @@
+import { utf8ToByteString } from '../../../base/model/bytes.ts';
+import type { Context } from '../../../config/context.ts';
+import { openDestinationClient } from '../../../config/destination-client.ts';
+import { openSourceClient } from '../../../config/source-client.ts';
+import { tryEachEndpoint } from '../../../etcd/client/try-each-endpoint.ts';
+import { removeLearner } from '../../../learner/membership/remove-learner.ts';
+import { listMembers } from '../../../learner/membership/source-members.ts';
+import { leaderKey, learnerRecordKey, readLeader } from '../../../mirror/ha/leader-key.ts';
+import { readLearnerRecord } from '../../../mirror/ha/learner-record.ts';
+
+export interface SharedLearnerRemoval {
+  readonly memberId: bigint;
+  /** The name of the active instance, if there is one. Its learner has then not been removed. */
+  readonly usedBy?: string;
+}
+
+/**
+ * Removes the learner that a mirror's instances used last, which any of them may have added.
+ * Returns undefined if the destination records none that is still a member.
+ */
+export async function removeSharedLearner(
+  context: Context,
+): Promise<SharedLearnerRemoval | undefined> {
+  using source = await openSourceClient(context);
+  using destination = await openDestinationClient(context);
+  const { clusterId, members } = await tryEachEndpoint(source.endpoints, () => listMembers(source));
+  if (!members.some(({ isLearner }) => isLearner)) return undefined;
+  const prefix = utf8ToByteString(context.config.checkpointPrefix);
+  const [{ record }, active] = await tryEachEndpoint(
+    destination.endpoints,
+    async () =>
+      [
+        await readLearnerRecord(destination, learnerRecordKey(prefix, clusterId)),
+        await readLeader(destination, leaderKey(prefix, clusterId)),
+      ] as const,
+  );
+  const memberId = members.find(({ id, isLearner }) => isLearner && id === record?.memberId)?.id;
+  if (memberId === undefined) return undefined;
+  if (active !== undefined) return { memberId, usedBy: active.name };
+  await removeLearner(context, { clusterId, memberId });
+  return { memberId };
+}
