@@ -1,9 +1,11 @@
-import { toSyncerError } from '../base/errors/errors.ts';
+import type { ErrorCode } from '../base/errors/error-codes.ts';
+import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
 import type { Context } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import type { Side } from '../config/load.ts';
+import type { Config } from '../config/options.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
@@ -86,7 +88,7 @@ async function withClient<T>(
   try {
     return await tryEachEndpoint(client.endpoints, () => work(client));
   } catch (error) {
-    const { code } = toSyncerError(error);
+    const { code, message } = toSyncerError(error);
     const { config } = context;
     const subject = `the ${SIDE_NAMES[side]}`;
     if (code === 'TLS_UNTRUSTED' && config[`${side}Cacert`] === undefined)
@@ -99,8 +101,19 @@ async function withClient<T>(
       );
     if (isDenied(error) && client.user === undefined)
       throw missingUser(side, `${subject} has auth enabled`);
-    throw error;
+    const hint = likelyMistake(side, config, code);
+    throw hint === undefined
+      ? error
+      : new SyncerError(code, `${message}; ${hint}`, {}, { cause: error });
   }
+}
+
+function likelyMistake(side: Side, config: Config, code: ErrorCode): string | undefined {
+  if (config[`${side}Endpoints`].some(url => /:2380\/?$/.test(url)))
+    return `2380 is usually a peer port, but --${side}-endpoints takes client URLs (2379 by default)`;
+  if (code === 'TLS_UNTRUSTED')
+    return "check that the source's and the destination's folders or files are not swapped";
+  return undefined;
 }
 
 async function unlessDenied<T>(request: Promise<T>): Promise<T | undefined> {

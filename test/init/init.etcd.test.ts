@@ -263,3 +263,15 @@ test('an existing file is kept, and preflight warns of auth without --dest-user'
   await enableAuth(site.source);
   expect(await preflight()).toMatch(/WARNING +destination login +AUTH_HELD.*--dest-user/);
 });
+
+test('a peer port and swapped folders are named as the likely mistake', async () => {
+  const { exec, init, dest } = await setUp({ hasPki: true });
+  const swapped = await init('--source-pki=standby', '--dest-pki=primary', '--issue-certificates');
+  expect(swapped.output).toMatch(/TLS_UNTRUSTED.*not swapped/s);
+  // A name that never resolves, so that no real peer port is contacted.
+  const peer = [
+    '--source-endpoints=http://etcd.invalid:2380',
+    `--dest-endpoints=${dest.endpoints}`,
+  ];
+  expect((await exec(['init', ...peer])).output).toContain('2380 is usually a peer port');
+});
