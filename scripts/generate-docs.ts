@@ -4,7 +4,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { ErrorDescription, ErrorSubject } from '../src/base/errors/codes/description.ts';
-import { describeActions, describeEffects } from '../src/base/errors/error-advice.ts';
+import {
+  describeActions,
+  describeEffects,
+  ENDPOINTS_LEGEND,
+} from '../src/base/errors/error-advice.ts';
 import { ERROR_CODES } from '../src/base/errors/error-codes.ts';
 import { METRICS } from '../src/base/metric-names.ts';
 import { describeConfigurations } from '../src/base/model/configuration.ts';
@@ -44,7 +48,7 @@ function errors(): string {
       .map(([code, description]) => errorEntry(code, description));
     return `## ${heading}\n\n${entries.join('\n')}`;
   });
-  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same advice. "Applies to" names the [configurations](configurations.md#where-an-option-applies) in which an error can occur: \`raft\`, \`watch\` and \`zookeeper\` are the values of \`--source\` in mirror mode, and \`replica\` is \`--mode=replica\`.\n\n${groups.join('\n')}`;
+  return `# Error codes\n\nGenerated from \`src/base/errors/error-codes.ts\`; \`etcd-syncer explain CODE\` prints the same advice. "Applies to" names the [configurations](configurations.md#where-an-option-applies) in which an error can occur: \`raft\`, \`watch\` and \`zookeeper\` are the values of \`--source\` in mirror mode, and \`replica\` is \`--mode=replica\`. ${ENDPOINTS_LEGEND}\n\n${groups.join('\n')}`;
 }
 
 function errorEntry(code: string, description: ErrorDescription): string {

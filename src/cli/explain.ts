@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import type { Command } from 'commander';
-import { describeActions, describeEffects } from '../base/errors/error-advice.ts';
+import { describeActions, describeEffects, ENDPOINTS_LEGEND } from '../base/errors/error-advice.ts';
 import { ERROR_CODES, type ErrorCode } from '../base/errors/error-codes.ts';
 import { SyncerError } from '../base/errors/errors.ts';
 import { describeConfigurations } from '../base/model/configuration.ts';
@@ -37,7 +37,9 @@ export function explain(name: string): string {
   if (code !== undefined) {
     const description = ERROR_CODES[code];
     const { what, why, appliesTo } = description;
-    return `${code}\n\nWhat happened: ${what}\nApplies to: ${describeConfigurations(appliesTo)}\nWhy: ${why}\nWhat to do:${describeActions(description)}\n${describeEffects(description).join('\n')}\n`;
+    const actions = describeActions(description);
+    const legend = /=(SOURCE|DESTINATION)\b/.test(actions) ? `${ENDPOINTS_LEGEND}\n` : '';
+    return `${code}\n\nWhat happened: ${what}\nApplies to: ${describeConfigurations(appliesTo)}\nWhy: ${why}\nWhat to do:${actions}\n${legend}${describeEffects(description).join('\n')}\n`;
   }
   const runbooks = readRunbooks();
   const alert = [...runbooks.keys()].find(matchesName);

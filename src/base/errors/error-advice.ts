@@ -51,3 +51,7 @@ function describeEffect({
     ? `${exits}. With --source=zookeeper, \`run\` may stay up without replicating, to renew the destination's leases`
     : exits;
 }
+
+/** For advice that is shown without a configuration. */
+export const ENDPOINTS_LEGEND =
+  "SOURCE and DESTINATION stand for a cluster's client URLs. The status fills them in.";

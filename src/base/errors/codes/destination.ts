@@ -15,10 +15,10 @@ export const DESTINATION_ERRORS = {
     what: 'The destination does not respond.',
     why: 'The destination is down or has no leader, or there is a network or TLS problem. The source is not slowed down meanwhile.',
     action:
-      "From etcd-syncer's host, run `etcdctl endpoint health` against the URLs in --dest-endpoints, and repair the members or connections that fail. Leave etcd-syncer running: it resumes by itself when the destination responds.",
+      "From etcd-syncer's host, run `etcdctl --endpoints=DESTINATION endpoint health`, and repair the members or connections that fail. Leave etcd-syncer running: it resumes by itself when the destination responds.",
     actionIn: {
       replica:
-        "From etcd-syncer's host, run `etcdctl endpoint status` against the standby's client URLs, and repair the members or connections that fail. Leave etcd-syncer running.",
+        "From etcd-syncer's host, run `etcdctl --endpoints=DESTINATION endpoint status`, and repair the members or connections that fail. Leave etcd-syncer running.",
     },
     effect: 'retried',
     appliesTo: APPLIES.always,
@@ -59,7 +59,7 @@ export const DESTINATION_ERRORS = {
     what: 'The destination is out of space, and rejects replicated writes.',
     why: "Its database reached --quota-backend-bytes, which raised etcd's NOSPACE alarm.",
     action:
-      "Restart the destination's members one at a time with a higher --quota-backend-bytes, then run `etcdctl alarm disarm` there. Leave etcd-syncer running: it resumes by itself. Compacting and defragmenting alone may not be enough, because etcd-syncer replays its whole backlog in order, even keys that the source later deleted. If the alarm returns, the quota is still too low.",
+      "Restart the destination's members one at a time with a higher --quota-backend-bytes, then run `etcdctl --endpoints=DESTINATION alarm disarm`. Leave etcd-syncer running: it resumes by itself. Compacting and defragmenting alone may not be enough, because etcd-syncer replays its whole backlog in order, even keys that the source later deleted. If the alarm returns, the quota is still too low.",
     effect: 'retried',
     appliesTo: APPLIES.mirror,
   },
@@ -67,7 +67,7 @@ export const DESTINATION_ERRORS = {
     what: 'The destination rejects writes because its members hold different data.',
     why: "One member's database differs from another's, which raised etcd's CORRUPT alarm.",
     action:
-      'At the destination, find the member that differs with `etcdctl endpoint hashkv --cluster`. Remove that member, move its etcd data directory aside as a backup, add it again with an empty one, and run `etcdctl alarm disarm`. Leave etcd-syncer running: it resumes by itself. Then verify the data with `etcd-syncer check`.',
+      'At the destination, find the member that differs with `etcdctl --endpoints=DESTINATION endpoint hashkv --cluster`. Remove that member, move its etcd data directory aside as a backup, add it again with an empty one, and run `etcdctl --endpoints=DESTINATION alarm disarm`. Leave etcd-syncer running: it resumes by itself. Then verify the data with `etcd-syncer check`.',
     effect: 'retried',
     appliesTo: APPLIES.always,
   },

@@ -32,7 +32,7 @@ export const LOCAL_ERRORS = {
     what: "The disk of etcd-syncer's data directory may be too small for its log or for a snapshot of the source.",
     why: "`preflight` found less free space than --log-max-size (8 GiB by default), or than twice the size of the source's database. Or `run` found less than a promotion needs. The message gives the free and the required space.",
     action:
-      "Enlarge the volume of --data-dir. It must hold the log and a snapshot together: at least --log-max-size plus twice the source's DB SIZE in `etcdctl endpoint status`; docs/sizing.md gives the full figure for each mode. If the message mentions only the log, you can lower --log-max-size instead.",
+      "Enlarge the volume of --data-dir. It must hold the log and a snapshot together: at least --log-max-size plus twice the source's DB SIZE in `etcdctl --endpoints=SOURCE endpoint status`; docs/sizing.md gives the full figure for each mode. If the message mentions only the log, you can lower --log-max-size instead.",
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
@@ -81,7 +81,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's log of received entries has reached its size limit, so it accepts no new entries from the source.",
     why: 'The destination is slow, down or in a rehearsal, so entries have accumulated in --data-dir. A failover now would lose the writes that are still only at the source.',
     action:
-      'End any rehearsal with `etcd-syncer promote --undo`. Otherwise, run `etcdctl endpoint health` against the destination, and get it working again. Leave etcd-syncer running: it resumes by itself. If the outage will last and the disk of --data-dir has room, restart etcd-syncer with a higher --log-max-size.',
+      'End any rehearsal with `etcd-syncer promote --undo`. Otherwise, run `etcdctl --endpoints=DESTINATION endpoint health`, and get the destination working again. Leave etcd-syncer running: it resumes by itself. If the outage will last and the disk of --data-dir has room, restart etcd-syncer with a higher --log-max-size.',
     actionIn: {
       replica:
         "Find the standby's members that are down or behind in `etcd-syncer status`, and get a majority working again. Leave etcd-syncer running: it resumes by itself. If the outage will last, enlarge the disk of --data-dir or, if it has room, restart etcd-syncer with a higher --log-max-size.",

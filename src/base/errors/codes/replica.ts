@@ -108,7 +108,7 @@ export const REPLICA_ERRORS = {
     what: 'A snapshot of the source was not sent to the standby, because it is older than data that clients may already have read.',
     why: 'The source member that provided the snapshot lags behind the other members, or is partitioned from them.',
     action:
-      'No action is needed for a single occurrence: etcd-syncer requests another snapshot within a minute. If the error repeats, find the lagging member with `etcdctl endpoint status --cluster` at the source, and repair it, or restart etcd-syncer with only the other members in --source-endpoints.',
+      'No action is needed for a single occurrence: etcd-syncer requests another snapshot within a minute. If the error repeats, find the lagging member with `etcdctl --endpoints=SOURCE endpoint status --cluster`, and repair it, or restart etcd-syncer with only the other members in --source-endpoints.',
     effect: 'retried',
     appliesTo: ['replica'],
   },
@@ -132,7 +132,7 @@ export const REPLICA_ERRORS = {
     what: "A member of the standby has applied the source's entries, but has another revision or hash. Replication continues and a failover is possible, but it would not give clients the source's data.",
     why: 'The clusters run etcd releases that check permissions differently (`STANDBY_RELEASE_DIFFERS`), or a database is corrupt.',
     action:
-      'Run the same etcd release on both sides, and check the source with `etcdctl endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/replica-mode.md). It receives a snapshot, and the error clears once all hashes match.',
+      'Run the same etcd release on both sides, and check the source with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/replica-mode.md). It receives a snapshot, and the error clears once all hashes match.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -180,7 +180,7 @@ export const REPLICA_ERRORS = {
     what: "A CORRUPT alarm makes the cluster's members reject all reads and writes.",
     why: 'The source raised the alarm, and the standby inherits its alarms.',
     action:
-      "Run `etcdctl endpoint hashkv --cluster` at the source, and replace the member that differs. Then run `etcdctl alarm disarm` there, which also clears the standby's alarm.",
+      "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`, and replace the member that differs. Then run `etcdctl --endpoints=SOURCE alarm disarm`, which also clears the standby's alarm.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -318,7 +318,7 @@ export const REPLICA_ERRORS = {
     what: 'A member of the standby holds different data than the source at the same revision, so replication has stopped.',
     why: 'Either side has a corrupt database, an etcd 3.5 member restarted while an alarm was raised, or etcd-syncer has a bug.',
     action:
-      "Run `etcdctl endpoint hashkv --cluster` at the source. If its members differ, replace the faulty one first. Once they agree, run `etcd-syncer adopt --overwrite=CLUSTER_ID`, which saves the standby's data. Then restart etcd-syncer, which overwrites every member of the standby with the source's data. A restart alone does not clear the error. Please report the incident.",
+      "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. If its members differ, replace the faulty one first. Once they agree, run `etcd-syncer adopt --overwrite=CLUSTER_ID`, which saves the standby's data. Then restart etcd-syncer, which overwrites every member of the standby with the source's data. A restart alone does not clear the error. Please report the incident.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -326,7 +326,7 @@ export const REPLICA_ERRORS = {
     what: "The source's members hold different data. The standby matches one of them.",
     why: "A member's database is corrupt, or the members applied a transaction differently, which etcd up to 3.6 can do if it contains a rejected read.",
     action:
-      "Run `etcdctl endpoint hashkv --cluster` at the source to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. Leave etcd-syncer running.",
+      "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster` to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. Leave etcd-syncer running.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -334,7 +334,7 @@ export const REPLICA_ERRORS = {
     what: "The source's log has an entry that etcd-syncer does not recognize, and that could crash the standby's members.",
     why: 'The source runs a newer etcd than this version of etcd-syncer supports, or its log is corrupt. The standby has not received the entry.',
     action:
-      "Compare the source's version (`etcdctl endpoint status`) with docs/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, report a bug with the message.",
+      "Compare the source's version (`etcdctl --endpoints=SOURCE endpoint status`) with docs/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, report a bug with the message.",
     effect: 'stops',
     appliesTo: ['replica'],
   },

@@ -22,10 +22,10 @@ export const SOURCE_ERRORS = {
     what: 'No member of the source responds.',
     why: 'The source is down, its URLs are wrong, or there is a network or TLS problem.',
     action:
-      "From etcd-syncer's host, run `etcdctl endpoint health` against the source. If it is healthy, run `etcd-syncer preflight` to test the peer URLs and certificates. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/failover.md.",
+      "From etcd-syncer's host, run `etcdctl --endpoints=SOURCE endpoint health`. If the source is healthy, run `etcd-syncer preflight` to test the peer URLs and certificates. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/failover.md.",
     actionIn: {
       watch:
-        "From etcd-syncer's host, run `etcdctl endpoint health` against the URLs in --source-endpoints, and repair what fails. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/failover.md.",
+        "From etcd-syncer's host, run `etcdctl --endpoints=SOURCE endpoint health`, and repair what fails. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/failover.md.",
       zookeeper: `For each server, run ${SRVR}. If none shows \`Mode: leader\`, repair the ensemble. If one does, run \`etcd-syncer preflight\` to test the connections from this host. Leave etcd-syncer running: it reconnects by itself. If the ensemble is lost for good, follow docs/failover.md.`,
     },
     effect: 'retried',
@@ -143,7 +143,7 @@ export const SOURCE_ERRORS = {
     what: "The source's log has an entry that etcd-syncer does not recognize, so replication cannot get past it.",
     why: 'The source runs a newer minor version than this etcd-syncer knows, or the entry is corrupt.',
     action:
-      "Compare the source's version (`etcdctl endpoint status`) with docs/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, stop the service, and report a bug with the output of `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.",
+      "Compare the source's version (`etcdctl --endpoints=SOURCE endpoint status`) with docs/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, stop the service, and report a bug with the output of `etcd-syncer log dump --data-dir=DIR --from=N --to=N`, where N is the entry number in the message.",
     effect: 'stops',
     appliesTo: ['raft'],
   },
@@ -167,7 +167,7 @@ export const SOURCE_ERRORS = {
     what: "etcd-syncer cannot tell whether a snapshot transfer, which makes the sender's database grow, would fill the source's quota.",
     why: 'The sending member is not reachable at --source-endpoints or its advertised client URLs, or neither Status nor /metrics reports its database size or quota. The message says what is assumed instead.',
     action:
-      'While the transfer runs, compare DB SIZE in `etcdctl endpoint status --cluster` at the source with its --quota-backend-bytes, and stop etcd-syncer if the two get close. For future transfers, list all members of the source in --source-endpoints, and let etcd-syncer read their /metrics.',
+      'While the transfer runs, compare DB SIZE in `etcdctl --endpoints=SOURCE endpoint status --cluster` with its --quota-backend-bytes, and stop etcd-syncer if the two get close. For future transfers, list all members of the source in --source-endpoints, and let etcd-syncer read their /metrics.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
@@ -175,7 +175,7 @@ export const SOURCE_ERRORS = {
     what: "etcd-syncer could not accept a snapshot from the source's leader. The destination stays behind until it does.",
     why: "The disk of etcd-syncer's data directory is full or unresponsive, the snapshot is damaged, or the leader does not confirm it. The message gives the cause.",
     action:
-      "If the message mentions disk space, free twice the source's DB SIZE (`etcdctl endpoint status`) in --data-dir. If the disk is unresponsive, check `dmesg` and repair it. For any other cause, read the log of the source's leader if the error repeats. Leave etcd-syncer running: the transfer is retried within a few minutes.",
+      "If the message mentions disk space, free twice the source's DB SIZE (`etcdctl --endpoints=SOURCE endpoint status`) in --data-dir. If the disk is unresponsive, check `dmesg` and repair it. For any other cause, read the log of the source's leader if the error repeats. Leave etcd-syncer running: the transfer is retried within a few minutes.",
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
@@ -183,7 +183,7 @@ export const SOURCE_ERRORS = {
     what: 'The source sends one snapshot after another, and etcd-syncer never catches up.',
     why: "A transfer takes so long that the source has discarded the following log entries by the time it ends. etcd-syncer pauses between attempts, because each one uses bandwidth and makes the source's database grow.",
     action:
-      "Restart the source's members one at a time with a higher --snapshot-catchup-entries (3.5: --experimental-snapshot-catchup-entries). Use at least 2 × writes per second × transfer seconds. `etcdctl endpoint status` gives both: the growth of RAFT INDEX per second, and DB SIZE divided by your bandwidth. Leave etcd-syncer running: it keeps trying, and may also succeed when the source is less busy.",
+      "Restart the source's members one at a time with a higher --snapshot-catchup-entries (3.5: --experimental-snapshot-catchup-entries). Use at least 2 × writes per second × transfer seconds. `etcdctl --endpoints=SOURCE endpoint status` gives both: the growth of RAFT INDEX per second, and DB SIZE divided by your bandwidth. Leave etcd-syncer running: it keeps trying, and may also succeed when the source is less busy.",
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
@@ -215,7 +215,7 @@ export const SOURCE_ERRORS = {
     what: 'A server that etcd-syncer took for a member of the source belongs to another cluster.',
     why: 'A peer URL is wrong, or its address now belongs to another cluster.',
     action:
-      'Get the peer URLs from `etcdctl member list` at the source. If --source-peers lists a different one, correct it and restart etcd-syncer. If the URLs are right, run `curl URL/members` on each from this host to find the one that leads to another cluster, and fix its DNS record or route; etcd-syncer then reconnects by itself.',
+      'Get the peer URLs from `etcdctl --endpoints=SOURCE member list`. If --source-peers lists a different one, correct it and restart etcd-syncer. If the URLs are right, run `curl URL/members` on each from this host to find the one that leads to another cluster, and fix its DNS record or route; etcd-syncer then reconnects by itself.',
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
@@ -247,7 +247,7 @@ export const SOURCE_ERRORS = {
     what: 'A member of the source rejected the etcd version that etcd-syncer announces.',
     why: 'The member answered `incompatible version` (HTTP 412). It may run a newer etcd than this etcd-syncer supports.',
     action:
-      'Compare the versions in `etcdctl endpoint status --cluster` at the source with docs/limits.md. If a member is newer, upgrade etcd-syncer. If all are supported, report a bug with that output.',
+      'Compare the versions in `etcdctl --endpoints=SOURCE endpoint status --cluster` with docs/limits.md. If a member is newer, upgrade etcd-syncer. If all are supported, report a bug with that output.',
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },
