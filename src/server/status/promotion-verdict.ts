@@ -67,7 +67,8 @@ export function assessRehearsal(
       ? 'Its failover was interrupted, so the standby is not ready for clients'
       : 'The standby is writable, and is not being updated';
   return {
-    kind: 'rehearsal',
+    // The start time may arrive after the phase, and the verdict must then follow it.
+    kind: `rehearsal ${status.rehearsal?.started_at}`,
     seconds,
     state: 'warning',
     text,
