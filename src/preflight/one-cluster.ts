@@ -8,6 +8,7 @@ import { toId } from '../etcd/client/int64.ts';
 import type { SourcePreflightOptions } from './options.ts';
 
 const DEADLINE_MS = 3_000;
+const CHECKS = { source: 'source endpoints', dest: 'destination endpoints' } as const;
 
 /**
  * Finds an endpoint of another cluster among a side's endpoints. A client would only get to it when
@@ -34,7 +35,11 @@ export async function checkOneCluster(
   const other = others.find(({ id }) => id !== first?.id);
   if (other === undefined) return [];
   const text = `${first?.url} and ${other.url} belong to different clusters: remove the wrong one from --${side}-endpoints`;
-  return [failed(`${side === 'source' ? side : 'destination'} endpoints`, 'CONFIG_INVALID', text)];
+  return [failed(CHECKS[side], 'CONFIG_INVALID', text)];
+}
+
+export function isAboutMixedEndpoints({ check, code }: Finding): boolean {
+  return code === 'CONFIG_INVALID' && (check === CHECKS.source || check === CHECKS.dest);
 }
 
 async function identify(client: EtcdClient): Promise<{ url: string; id: bigint }> {

@@ -53,6 +53,7 @@ export class Server<M extends Mode = Mode> {
   readonly #replicated = new ReplicatedTime();
   readonly #abort = new AbortController();
   readonly #startedMs = performance.now();
+  #configError: string | undefined;
   #hasStopped = false;
 
   constructor({ config, environment, logger }: Context, createMode: (context: ModeContext) => M) {
@@ -167,6 +168,11 @@ export class Server<M extends Mode = Mode> {
     this.#abort.abort();
   }
 
+  /** Withholds a good verdict because of a mistake that would only take effect in a failure. */
+  reportConfigError(text: string): void {
+    this.#configError = text;
+  }
+
   status(): Status {
     const { config, errors, promotions } = this.#context;
     const modeStatus = this.mode.status();
@@ -187,6 +193,7 @@ export class Server<M extends Mode = Mode> {
       ...(dns.length > 0 && { dns }),
       ...(history && { history }),
       ...(promotion && { promotion }),
+      ...(this.#configError !== undefined && { config_error: this.#configError }),
       workspace: this.#workspace.status,
     };
     const nowMs = Date.now();

@@ -322,3 +322,14 @@ class JoinRig {
     await this.destination[Symbol.asyncDispose]();
   }
 }
+
+test("another cluster's URL among the source's endpoints rules out a good verdict", async () => {
+  await using pair = await Pair.start(both);
+  const { source, destination, syncer } = pair;
+  syncer.start([`--source-endpoints=${[...source.endpoints, ...destination.endpoints]}`]);
+  await syncer.caughtUp();
+  await syncer.until(({ verdict }) => verdict?.code === 'CONFIG_INVALID');
+  expect((await syncer.status()).overview?.failover.detail).toContain(
+    'belong to different clusters',
+  );
+});

@@ -168,6 +168,7 @@ test.each<[ConditionName, Condition['state'], string, Status, string?]>([
   ['version', 'unmet', 'etcd 3.8', version('3.8.0'), 'SOURCE_UNSUPPORTED_VERSION'],
   ['version', 'unknown', 'no version', source({ peers: [], connected: true })],
   ['promotion', 'unmet', 'an unwritable directory', workspace({ failure: 'EROFS' }), 'DATA_DIR'],
+  ['promotion', 'unmet', 'mixed endpoints', mirror({ config_error: 'two' }), 'CONFIG_INVALID'],
   ['promotion', 'unmet', 'a full disk', workspace({ free_bytes: 2 ** 20 }), 'DISK_SPACE'],
   ['promotion', 'unmet', 'no reserve', workspace({ free_bytes: 200 * 2 ** 20 }), 'DISK_SPACE'],
   [

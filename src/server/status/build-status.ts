@@ -13,6 +13,7 @@ type ServerField =
   | 'overview'
   | 'verdict'
   | 'conditions'
+  | 'config_error'
   | 'workspace'
   | 'mode'
   | 'unavailable'

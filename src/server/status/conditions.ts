@@ -212,7 +212,7 @@ function checkVersion(status: Status): ReturnType<Check> {
 }
 
 function checkPromotionNeeds(status: Status): ReturnType<Check> {
-  const { workspace, replica } = status;
+  const { workspace, replica, config_error } = status;
   const needed = PROMOTION_BYTES + (replica?.database_bytes ?? 0);
   const free = formatBytes(workspace?.free_bytes ?? 0);
   const shortage = `a promotion needs ${formatBytes(needed)} in the data directory to save the old source's writes too, and it has ${free} free`;
@@ -222,6 +222,10 @@ function checkPromotionNeeds(status: Status): ReturnType<Check> {
     workspace !== undefined &&
       workspace.free_bytes < needed &&
       coded(status, 'DISK_SPACE', shortage),
+    config_error !== undefined && {
+      ...unmet(config_error, 'Correct the configuration, and restart etcd-syncer.'),
+      code: 'CONFIG_INVALID',
+    },
     fresh(workspace?.seconds, STALE_SECONDS, {
       met: `the data directory has ${free} free for a promotion's files`,
       unknown: 'the data directory has not been checked',

@@ -254,6 +254,8 @@ export interface Status extends SourceSections {
         readonly empty_prefixes?: readonly string[] | undefined;
       }
     | undefined;
+  /** A mistake in the options that lets replication run, but would disturb a failover. */
+  readonly config_error?: string;
   /** The data directory as a place for a promotion's files, as it was `seconds` ago. */
   readonly workspace?:
     | { readonly free_bytes: number; readonly failure?: string; readonly seconds: number }
