@@ -123,8 +123,9 @@ export async function preparedFailback(sample: Sample): Promise<void> {
   await sample.operate(['promote', '--leases-in-background']);
   await sample.source.put(`${DATA}lost`, 'yes');
   await syncer.until(({ old_source }) => old_source?.saved?.changes === 1);
-  await sample.output(['failback', '--yes', ...sample.runFlags()]);
+  // A running service would overwrite the old source at once.
   await syncer.kill('SIGTERM');
+  await sample.output(['failback', '--yes', ...sample.runFlags()]);
 }
 
 /** Leaves checkpoint format 6. */
@@ -172,6 +173,16 @@ export async function reversedMirror(sample: Sample): Promise<void> {
   interrupt.abort();
   const { exitCode, stderr } = await service;
   assert.equal(exitCode, 0, stderr);
+}
+
+/** Leaves direction 1: the running service has reversed, and its options still name the old direction. */
+export async function reversedInPlace(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample);
+  await sample.operate(['promote', ...sample.promotionFlags]);
+  await sample.output(['failback', '--yes', ...sample.runFlags()]);
+  await sample.destination.put(`${DATA}reversed`, 'yes');
+  await sample.source.untilValue(`${DATA}reversed`, 'yes');
+  await stop(syncer);
 }
 
 async function slowLinkTo({ destination }: Sample): Promise<FaultLink> {

@@ -15,6 +15,7 @@ import {
   interruptedStandbyOnly,
   preparedFailback,
   promoted,
+  reversedInPlace,
   reversedMirror,
   twoInstances,
   withHistory,
@@ -34,7 +35,7 @@ import {
   withPassive,
   withTwoTimelines,
 } from './replica-recipes.ts';
-import { withBacklog } from './sample-steps.ts';
+import { rehearsing, withBacklog } from './sample-steps.ts';
 import { programOf } from './surface.ts';
 
 interface Recipe extends Partial<Pick<Manifest, 'flags'>>, Pick<Manifest, 'configuration'> {
@@ -104,6 +105,9 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
     record: interruptedStandbyPromotion,
   },
   'replica-promoted-standby-only': { configuration: 'replica-switchover', record: promotedStandby },
+  'mirror-reversed-in-place': { configuration: 'raft', record: reversedInPlace },
+  rehearsing: { configuration: 'raft', record: rehearsing },
+  'replica-rehearsing': { configuration: 'replica-switchover', record: rehearsing },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;

@@ -55,6 +55,18 @@ export async function withBacklog(sample: Sample): Promise<void> {
   await leaveBacklog(await sample.run(), sample.source, sample.destination);
 }
 
+/** Leaves a rehearsal open, with a write at each cluster that the other one lacks. */
+export async function rehearsing(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample);
+  await sample.operate(['promote', '--rehearsal', '--yes', ...sample.promotionFlags]);
+  await sample.destination.put(`${DATA}rehearsed`, 'yes');
+  await syncer.until(({ source }) => source.caught_up_seconds !== undefined);
+  await sample.source.put(`${DATA}backlog`, 'second');
+  const { raftIndex } = await sample.source.call<{ raftIndex: string }>('maintenance/status', {});
+  await syncer.until(({ positions }) => positions.durable >= Number(raftIndex));
+  await stop(syncer);
+}
+
 /** Returns once `readStep` returns the step, or after a minute. */
 export async function waitForStep(readStep: () => string | undefined, step: string): Promise<void> {
   // A step may last only milliseconds, which is less than `until` waits between polls.

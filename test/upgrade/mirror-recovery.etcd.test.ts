@@ -5,6 +5,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
+import { longTest } from '../kit/long.ts';
 import { until } from '../kit/until.ts';
 import { KEEP_HISTORY, listWrites, restoredValue } from './history-commands.ts';
 import { changedKeys, expectEqual, expectReplicating, meter, NEW_KEY } from './mirror-checks.ts';
@@ -143,4 +144,23 @@ test('3c29ab0: timeline 1 continues, and a write from before the upgrade can be 
       { timeline: 1, key: NEW_KEY, value: 'after the upgrade' },
       { timeline: 1, key: FOLLOWED, value: 'yes' },
     ]);
+});
+
+longTest('34c12d7: direction 1: the original options continue the reversed direction', async () => {
+  await using sample = await Sample.restore('34c12d7/mirror-reversed-in-place');
+  const { source: standby, destination: primary } = sample;
+  const before = await standby.keys(DATA);
+  const members = await primary.memberIds();
+  await (await sample.run()).caughtUp();
+  await primary.put(NEW_KEY, 'after the upgrade');
+  await standby.untilValue(NEW_KEY, 'after the upgrade');
+  expect(await primary.memberIds()).toEqual(members);
+  expect(changedKeys(before, await standby.keys(DATA))).toEqual([NEW_KEY]);
+});
+
+longTest('34c12d7: member names 1: the status names the members of a lost source', async () => {
+  await using sample = await Sample.restore('34c12d7/rehearsing');
+  await sample.source.stop();
+  const syncer = await sample.run();
+  await syncer.until(({ member_lists }) => member_lists?.source.members[0]?.name === 'source');
 });

@@ -4,6 +4,7 @@
 // of scripts/adoption-recipes.ts and scripts/replica-recipes.ts. The tests assert only what an
 // operator can observe.
 import { describe, expect, test } from 'vitest';
+import { longTest } from '../kit/long.ts';
 import { until } from '../kit/until.ts';
 import { KEEP_HISTORY, listWrites, restoredValue } from './history-commands.ts';
 import {
@@ -13,6 +14,7 @@ import {
   resumeBacklog,
 } from './replica-checks.ts';
 import { DATA, Sample } from './sample.ts';
+import { testFrom } from './test-from.ts';
 
 const FOLLOWED = `${DATA}followed`;
 
@@ -75,38 +77,45 @@ describe.concurrent('3c29ab0: promote --standby-only', () => {
   });
 });
 
-test('3c29ab0: timeline 1: both sides of a switchover can be listed, restored and undone', async () => {
-  await using sample = await Sample.restore('3c29ab0/history-two-timelines');
-  const { source: standby, destination: primary } = sample;
-  const deleted = `${DATA}deleted`;
-  const mistake = Number((await primary.get(FOLLOWED))?.modRevision);
-  const deletion = mistake - 1;
-  expect(await restoredValue(sample, deletion - 1, deleted)).toBe('soon');
-  expect(await restoredValue(sample, mistake, FOLLOWED)).toBe('by mistake');
+/** The second has a `.switchover` file. */
+const WITH_TIMELINES = { '3c29ab0': test, '34c12d7': longTest };
 
-  const syncer = await sample.run(0, [KEEP_HISTORY]);
-  await syncer.caughtUp();
-  const undo = [
-    'undo',
-    '--apply',
-    `--data-dir=${sample.dataDir()}`,
-    `--endpoints=${primary.clientUrl}`,
-  ];
-  await sample.output([...undo, `--revisions=${mistake}`]);
-  await sample.output([
-    ...undo,
-    `--revisions=${deletion}`,
-    `--allow-cluster=${await primary.clusterId()}`,
-  ]);
-  await standby.untilValue(deleted, 'soon');
-  await expectReplicating(sample, syncer, 1);
-  await expect
-    .poll(() => listWrites(sample, `--revisions=${deletion}..`))
-    .toEqual([
-      { timeline: 1, key: deleted, value: undefined },
-      { timeline: 2, key: FOLLOWED, value: 'by mistake' },
-      { timeline: 2, key: FOLLOWED, value: 'yes' },
-      { timeline: 2, key: deleted, value: 'soon' },
-      { timeline: 2, key: `${DATA}new-1`, value: 'after the upgrade' },
+testFrom(
+  WITH_TIMELINES,
+  'timeline 1: both sides of a switchover can be listed, restored and undone',
+  async release => {
+    await using sample = await Sample.restore(`${release}/history-two-timelines`);
+    const { source: standby, destination: primary } = sample;
+    const deleted = `${DATA}deleted`;
+    const mistake = Number((await primary.get(FOLLOWED))?.modRevision);
+    const deletion = mistake - 1;
+    expect(await restoredValue(sample, deletion - 1, deleted)).toBe('soon');
+    expect(await restoredValue(sample, mistake, FOLLOWED)).toBe('by mistake');
+
+    const syncer = await sample.run(0, [KEEP_HISTORY]);
+    await syncer.caughtUp();
+    const undo = [
+      'undo',
+      '--apply',
+      `--data-dir=${sample.dataDir()}`,
+      `--endpoints=${primary.clientUrl}`,
+    ];
+    await sample.output([...undo, `--revisions=${mistake}`]);
+    await sample.output([
+      ...undo,
+      `--revisions=${deletion}`,
+      `--allow-cluster=${await primary.clusterId()}`,
     ]);
-});
+    await standby.untilValue(deleted, 'soon');
+    await expectReplicating(sample, syncer, 1);
+    await expect
+      .poll(() => listWrites(sample, `--revisions=${deletion}..`))
+      .toEqual([
+        { timeline: 1, key: deleted, value: undefined },
+        { timeline: 2, key: FOLLOWED, value: 'by mistake' },
+        { timeline: 2, key: FOLLOWED, value: 'yes' },
+        { timeline: 2, key: deleted, value: 'soon' },
+        { timeline: 2, key: `${DATA}new-1`, value: 'after the upgrade' },
+      ]);
+  },
+);

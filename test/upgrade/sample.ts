@@ -197,6 +197,11 @@ export class Sample implements AsyncDisposable {
     return [...this.clusterFlags, ...this.operatorFlags(), ...this.#manifest.flags];
   }
 
+  /** Keeps a promotion in mirror mode from waiting for the lease's client. */
+  get promotionFlags(): string[] {
+    return this.#isReplicaMode ? [] : ['--leases-in-background'];
+  }
+
   /** The flags that reach the HTTP port of an instance as an operator. */
   operatorFlags(instance = 0): string[] {
     const listen = `--http-listen=${this.#address(PORTS.http + instance)}`;
