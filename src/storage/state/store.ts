@@ -27,6 +27,7 @@ import {
   type TableWrite,
 } from './redo.ts';
 import { checkStateFile, recordStateSize } from './state-file.ts';
+import { commitError, writeError } from './write-error.ts';
 
 const FORMAT_VERSION = 1;
 /** The format version for sources other than raft, whose positions are not raft indexes. */
@@ -264,7 +265,7 @@ export class Store {
     try {
       await this.#env.transaction(write);
     } catch (error) {
-      this.#failure = writeError(await commitCause(error));
+      this.#failure = await commitError(error, this.#dir);
       throw this.#failure;
     }
   }
@@ -401,21 +402,6 @@ function openTable(env: RootDatabase<Buffer, Buffer>, name: string): Database<Bu
   } as DatabaseOptions & { name: string });
 }
 
-/**
- * Extracts the cause of a failed transaction. lmdb's error holds a promise that is rejected with
- * it.
- */
-async function commitCause(error: unknown): Promise<unknown> {
-  if (!(error instanceof Error) || !('commitError' in error)) return error;
-  const none = Symbol('none');
-  try {
-    const cause = await Promise.race([error.commitError, Promise.resolve(none)]);
-    return cause === none ? error : cause;
-  } catch (cause) {
-    return cause;
-  }
-}
-
 async function readMeta(
   db: Database<string, string>,
   clusterId: bigint,
@@ -502,13 +488,4 @@ function decodePosition(
     Meta,
     'position' | 'checkpointIndex' | 'revision' | 'compactRevision'
   >;
-}
-
-function writeError(error: unknown): SyncerError {
-  return new SyncerError(
-    'STATE_WRITE',
-    `could not write the state: ${errorText(error)}`,
-    {},
-    { cause: error },
-  );
 }

@@ -4,8 +4,10 @@ import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { open } from 'lmdb';
 import { afterEach, beforeEach, expect, test } from 'vitest';
+import { isDiskFull } from '../../../src/base/errors/errors.ts';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { Store } from '../../../src/storage/state/store.ts';
+import { SmallDisk } from '../../kit/small-disk.ts';
 
 let dir: string;
 
@@ -176,4 +178,13 @@ test('the file is mapped without read-ahead, which thrashes under a memory limit
   const [, flags = ''] = /^VmFlags: (.*)$/m.exec(maps.split(join(dir, 'data.mdb'))[1] ?? '') ?? [];
   // `rr` is MADV_RANDOM, see proc(5).
   expect(flags.split(' ')).toContain('rr');
+});
+
+test('a write that fills the disk midway is reported as a full disk', {
+  tags: ['tmpfs'],
+}, async () => {
+  using disk = SmallDisk.mount(1);
+  const store = await Store.open(disk.dataDir, 5n);
+  const loading = store.load(() => store.key.put('k' as ByteString, Buffer.alloc(2 ** 21)));
+  await expect(loading).rejects.toSatisfy(isDiskFull);
 });
