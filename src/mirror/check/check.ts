@@ -384,7 +384,9 @@ export class Check {
       const target = scope.target(atDestination, atSource, NEW_AUTH_STATE);
       // Before a failback, every user of the source is expected, even one whose name is taken.
       const wanted = scope.sharesUsers ? target : { ...target, users: atSource.users };
-      const foreign = removableAuth(wanted, atDestination, rules);
+      // What would remain after deleting all that the source lacks belongs to other tenants.
+      const accounted = scope.target(atDestination, atSource, atDestination);
+      const foreign = removableAuth(accounted, atDestination, rules);
       this.#nonKeyResults = {
         ...this.#nonKeyResults,
         users: wanted.users.size,

@@ -148,6 +148,11 @@ test(
     await destination.etcdctl(['put', '/other', 'not ours']);
     await destination.etcdctl(['role', 'add', 'theirs']);
     await destination.etcdctl(['user', 'add', 'their-app:secret']);
+    // Another tenant's user and role are not listed for deletion.
+    await destination.etcdctl(['role', 'add', 'tenant']);
+    await destination.etcdctl(['role', 'grant-permission', 'tenant', 'read', '/other']);
+    await destination.etcdctl(['user', 'add', 'tenant:secret']);
+    await destination.etcdctl(['user', 'grant-role', 'tenant', 'tenant']);
     await source.etcdctl(['role', 'add', 'app']);
     await source.etcdctl(['role', 'grant-permission', 'app', 'readwrite', '--prefix', '/a/']);
     await source.etcdctl(['role', 'grant-permission', 'app', 'read', '/other']);
