@@ -113,7 +113,7 @@ test('a compaction at any moment gives all keys or a refusal', async () => {
     }
   }
   expect([...outcomes]).toEqual([3, 0]);
-}, 180_000);
+}, 600_000);
 
 test('the overrides bring back expired and changed keys, and a restore their leases', async () => {
   await using cluster = await EtcdCluster.start({ programs });

@@ -36,6 +36,8 @@ export interface LoadOptions {
   readonly pauseMs?: number;
   /** The minimum length of the values of puts and updates; defaults to a few bytes. */
   readonly valueBytes?: number;
+  /** Matches the errors that the test itself causes, which do not count as failures. */
+  readonly expectedErrors?: RegExp;
 }
 
 /**
@@ -69,6 +71,7 @@ export class Load implements AsyncDisposable {
   readonly #random: () => number;
   readonly #valueBytes: number;
   readonly #pauseMs: number;
+  readonly #expectedErrors: RegExp | undefined;
   /** The IDs of live leases, in etcd3's format. */
   readonly #leases: string[] = [];
   readonly #workers: Promise<void>[] = [];
@@ -82,6 +85,7 @@ export class Load implements AsyncDisposable {
   constructor(options: LoadOptions) {
     const { endpoints, seed, workers = 4, valueBytes = 0, pauseMs = 0, auth } = options;
     const { credentials, deadlineMs = 2_000 } = options;
+    this.#expectedErrors = options.expectedErrors;
     this.#client = new Etcd3({
       hosts: [...endpoints],
       ...(auth === undefined ? {} : { auth }),
@@ -119,6 +123,7 @@ export class Load implements AsyncDisposable {
         this.#doneByKind.set(kind, (this.#doneByKind.get(kind) ?? 0) + 1);
         if (this.#pauseMs > 0) await sleep(this.#pauseMs);
       } catch (error) {
+        if (this.#expectedErrors?.test(String(error))) continue;
         this.failed += 1;
         this.lastFailure = error instanceof Error ? error.message : String(error);
         await sleep(20);

@@ -119,7 +119,14 @@ test.for(MODES)(
       privateKey: readFileSync(key),
     };
     const options = { auth: ROOT, credentials, workers: 1, pauseMs: PAUSE_MS, deadlineMs: 20_000 };
-    await using load = new Load({ ...options, endpoints: source.endpoints, seed: 1 });
+    // Each round changes a role at the source, which fails the requests that are in flight.
+    const expectedErrors = /revision of auth store is old/;
+    await using load = new Load({
+      ...options,
+      endpoints: source.endpoints,
+      seed: 1,
+      expectedErrors,
+    });
 
     for (const round of [1, 2, 3]) {
       await command(REHEARSE);

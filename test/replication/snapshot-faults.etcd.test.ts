@@ -4,6 +4,7 @@ import { cpSync, readdirSync, rmSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Range } from 'etcd3';
 import { describe, expect, test } from 'vitest';
+import { repeat } from '../../src/base/util/pause.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { bulkKey, fill, forEachKey } from '../kit/bulk.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
@@ -130,10 +131,18 @@ describe('faults during a snapshot', () => {
     const flags = [`--initial-advertise-peer-urls=${proxy.url}`];
     syncer.start(flags);
     await syncer.caughtUp();
-    // The lease is not renewed, and only the snapshot shows that it expired at the source.
+    // Only the snapshot shows that the lease expired at the source.
     const lease = leaseIdOf(await source.etcdctl(['lease', 'grant', '30']));
     await source.etcdctl(['put', 'leased', 'v', `--lease=${lease}`]);
     expect(await pair.settledDifferences()).toEqual([]);
+    // On a busy machine, the preparation outlasts the TTL.
+    const prepared = new AbortController();
+    const renew = (etcd: EtcdCluster) => etcd.etcdctl(['lease', 'keep-alive', '--once', lease]);
+    const renewals = repeat(
+      () => Promise.all([source, destination].map(renew)),
+      5_000,
+      prepared.signal,
+    );
     await syncer.kill('SIGKILL');
     const state = new DataDir(syncer.dataDir).state;
     using old = new Folder();
@@ -145,6 +154,8 @@ describe('faults during a snapshot', () => {
     rmSync(syncer.dataDir, { recursive: true });
     cpSync(old.path('state'), state, { recursive: true });
     await fillAndOutgrowLog(pair, release, 20_000);
+    prepared.abort();
+    await renewals;
     proxy.set({ cutsAfterBytes: 500_000 });
     syncer.start(flags);
     await sleep(35_000);

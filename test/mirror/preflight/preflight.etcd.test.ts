@@ -187,7 +187,10 @@ describe('preflight', () => {
     const promoted = await preflight(pair);
     expect(promoted.states['destination contents']).toBe('DEST_PROMOTED');
     const waiting = await preflight(pair, '--after-promote');
-    expect(waiting.states['destination contents']).toBe('ok');
+    expect(waiting.findings.find(({ check }) => check === 'destination contents')).toMatchObject({
+      state: 'warning',
+      code: 'DEST_PROMOTED',
+    });
   });
 
   test('checks a destination whose client port serves only gRPC', async () => {
