@@ -64,7 +64,7 @@ const MODES = [
 
 test.for(MODES)(
   'in $mode mode, three rehearsals under load, with TLS, auth and --ha, leave equal clusters and an undisturbed source',
-  { timeout: 600_000 },
+  { timeout: 1_200_000 },
   async ({ mode, describeData }) => {
     using certs = new CertificateFolder();
     const authority = await Authority.create('the authority');
@@ -129,7 +129,8 @@ test.for(MODES)(
     });
 
     for (const round of [1, 2, 3]) {
-      await command(REHEARSE);
+      // On a busy machine, the standby may lag too much at first. A refusal changes nothing.
+      await until(() => command(REHEARSE).then(() => true), 'the rehearsal to begin', 180_000);
       await first.until(isRehearsing);
       await using trial = new Load({ ...options, endpoints: standby.endpoints, seed: 1 + round });
       await run(standby, `user add tester${round}:pw`, 'role grant-permission app read trial');

@@ -46,12 +46,13 @@ describe('a snapshot on a dead connection', { timeout }, () => {
   async function stallSnapshot(pair: SitePair): Promise<void> {
     const { source, syncer, sites } = pair;
     await pair.replicate();
+    // Until its streams are closed, the leader may still deliver the entries.
+    const closed = syncer.untilLogged('no data received');
     await sites.line.cut();
+    await closed;
     const value = (): string => randomBytes(3_000).toString('base64');
     await fill({ endpoints: source.endpoints, from: 0, to: 2_000 }, value);
     await outgrowLog(source, programs);
-    // Until its streams are closed, the leader may still deliver the entries.
-    await syncer.untilLogged('no data received');
     await sites.line.limitRate(4);
     const before = sites.line.bytesFrom('a');
     await sites.line.heal();

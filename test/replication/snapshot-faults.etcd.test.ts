@@ -253,7 +253,7 @@ describe('faults during a snapshot', () => {
     expect(readdirSync(new DataDir(disk.dataDir).state)).toEqual(['0']);
     disk.resize(ROOMY_MIB);
     await pair.syncer.caughtUp();
-    expect(countInLastRun(pair.syncer.output, 'received a snapshot')).toBe(1);
+    expect(pair.syncer.output.match(/"msg":"received a snapshot"/g)).toHaveLength(1);
     expect(await pair.settledDifferences()).toEqual([]);
   });
 });

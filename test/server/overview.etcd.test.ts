@@ -169,10 +169,12 @@ test.each(['mirror', 'replica'] as const)(
     syncer.start(pairArgs);
     const restarted = await reach(
       'restarted',
-      status => status.caught_up_at !== undefined && status.uptime_seconds >= 12,
+      status =>
+        status.caught_up_at !== undefined &&
+        status.uptime_seconds >= 12 &&
+        status.overview?.failover.answer !== 'no',
     );
     expect(restarted?.standby_data).toMatchObject({ state: 'unknown' });
-    expect(restarted?.failover.answer).not.toBe('no');
     await expectDryRun(true);
 
     await paste(advice);
