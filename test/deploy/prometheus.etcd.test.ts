@@ -89,7 +89,7 @@ class Prometheus implements AsyncDisposable {
 }
 
 test('a real Prometheus returns data for every dashboard query and fires no alert', async () => {
-  const syncerArgs = ['--check-interval=2s'];
+  const syncerArgs = ['--check-interval=2s', '--history-retention=1h'];
   await using pair = await Pair.start({ source: programs, destination: programs, syncerArgs });
   const { source, syncer } = pair;
   syncer.start();

@@ -53,6 +53,8 @@ test('a short outage loses only times, and a long one leaves a gap', async () =>
   );
   syncer.start();
   await untilRecorded(syncer, 2);
+  // Until this compaction, the source's own revisions would fill the gap.
+  await source.etcdctl(['compact', '--physical', `${bridged + 400}`]);
   expect(await fail(...restore(`--revision=${bridged + 5}`))).toContain(
     `in a gap of the history. The nearest that can be restored: revision ${bridged} and revision ${bridged + 400}.`,
   );
