@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { Pair } from '../kit/pair.ts';
@@ -17,16 +17,23 @@ const PASSWORDS = ['Plain-Alice-1', 'Plain-Alice-2', 'Plain-Root-1'];
 const TOKEN = new RegExp(`${String.fromCharCode(0x1a, 16)}[A-Za-z]{16}`);
 
 function filesUnder(dir: string): string[] {
-  return readdirSync(dir, { recursive: true, encoding: 'utf8' })
-    .map(name => join(dir, name))
-    .filter(path => statSync(path).isFile());
+  return readdirSync(dir, { recursive: true, withFileTypes: true })
+    .filter(entry => entry.isFile())
+    .map(({ parentPath, name }) => join(parentPath, name));
 }
 
 /** Concatenates all files under a directory, one character per byte. */
 function contentsOf(dir: string): string {
-  return filesUnder(dir)
-    .map(path => readFileSync(path, 'latin1'))
-    .join('\n');
+  try {
+    return filesUnder(dir)
+      .map(path => readFileSync(path, 'latin1'))
+      .join('\n');
+  } catch (error) {
+    // The running process has renamed a temporary file.
+    if ((error as NodeJS.ErrnoException).code === 'ENOENT' && existsSync(dir))
+      return contentsOf(dir);
+    throw error;
+  }
 }
 
 function expectNone(text: string): void {
