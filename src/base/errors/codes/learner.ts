@@ -52,7 +52,7 @@ export const LEARNER_ERRORS = {
     what: 'The source cannot accept another learner (non-voting member), so etcd-syncer cannot join it.',
     why: 'etcd allows only one learner, unless --max-learners is raised (3.6 and later).',
     action:
-      'Find the existing learner with `etcdctl --endpoints=SOURCE member list`. If it is left over from an etcd-syncer with an earlier peer URL, run `etcdctl member remove ID`; never promote it. If it is a new etcd server, run `etcdctl member promote ID` once it has caught up. If it must stay a learner, raise --max-learners (3.6 and later), or switch etcd-syncer to --source=watch, which needs no learner (docs/watch.md). Then start etcd-syncer again, if it has exited.',
+      'Find the existing learner with `etcdctl --endpoints=SOURCE member list`. If etcd-syncer added it under an earlier peer URL, run `etcdctl --endpoints=SOURCE member remove ID`; never promote it. If it is a new etcd server, run `etcdctl member promote ID` once it has caught up. If it must stay a learner, raise --max-learners (3.6 and later), or switch etcd-syncer to --source=watch, which needs no learner (docs/watch.md). Then start etcd-syncer again, if it has exited.',
     effect: 'stops',
     effectText:
       'the command exits with code 3. In replica mode with --ha, an instance that has never reached the other one keeps running, and waits until that one returns or its learner is removed',
