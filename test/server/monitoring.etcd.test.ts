@@ -64,7 +64,7 @@ const ABSENT: Readonly<Record<Configuration, { figures: readonly Figure[]; words
 /** The advice explains how to check the source, then how to fail over. */
 const DEAD_SOURCE_ADVICE: Readonly<Record<Configuration, RegExp>> = {
   raft: /endpoint status.*promote --accept-loss --dry-run/,
-  watch: /--source-endpoints.*promote --accept-loss --dry-run/,
+  watch: /--endpoints=\S*127\.0\.0\.1\S* endpoint health.*promote --accept-loss --dry-run/,
   zookeeper: /echo srvr.*promote --accept-loss --dry-run/,
   replica: /endpoint status.*promote --accept-loss --dry-run/,
 };
@@ -131,7 +131,7 @@ const STATES: readonly State[] = [
         : {
             ...common,
             verdict: /^The destination is not accepting writes$/,
-            advice: /--dest-endpoints/,
+            advice: /`etcdctl --endpoints=\S*127\.0\.0\.1:\d+\S* endpoint (health|status)`/,
             metrics: { source_connected: 1, log_full: 0 },
             alerts: ['EtcdSyncerDestinationRetries'],
             laterAlerts: BACKLOG_ALERTS,
