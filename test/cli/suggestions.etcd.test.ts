@@ -6,11 +6,16 @@ import { chmodSync, mkdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
+import { describeActions } from '../../src/base/errors/error-advice.ts';
+import { ERROR_CODES } from '../../src/base/errors/error-codes.ts';
 import { shellQuote } from '../../src/base/util/shell-quote.ts';
+import { loadConfig } from '../../src/config/load.ts';
+import { completeEtcdctl } from '../../src/config/suggestions.ts';
 import type { Status } from '../../src/server/status/status.ts';
+import { withCompleteCommands } from '../../src/server/status/suggestions.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { CertificateFolder } from '../kit/certs.ts';
-import type { EtcdCluster } from '../kit/cluster.ts';
+import { EtcdCluster } from '../kit/cluster.ts';
 import { MAIN } from '../kit/main-file.ts';
 import { Pair } from '../kit/pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
@@ -180,3 +185,35 @@ test('replica mode: the suggested commands work as printed, and the report has c
   const report = await followAdvice(operator, pair.syncer, pair.source);
   expect(/^ {2}destination +(.*)/m.exec(report)?.[1]).toContain(pair.members[0]?.clientUrl);
 }, 480_000);
+
+test('the etcdctl commands in the advice of every error run at the cluster that they name', async () => {
+  using operator = new Operator();
+  await using source = await EtcdCluster.start({ programs });
+  await using destination = await EtcdCluster.start({ programs });
+  const config = loadConfig(
+    { sourceEndpoints: source.endpoints.join(), destEndpoints: destination.endpoints.join() },
+    {},
+  );
+  const advice = Object.values(ERROR_CODES).flatMap(error => commandsIn(describeActions(error)));
+  const commands = new Set(advice.filter(line => /=(SOURCE|DESTINATION)\b(?!.* ID$)/.test(line)));
+  expect(commands.size).toBeGreaterThan(5);
+  for (const command of commands) {
+    const [completed = ''] = commandsIn(completeEtcdctl(`\`${command}\``, config, false));
+    const output = await operator.succeed(completed);
+    const { endpoints } = command.includes('=SOURCE') ? source : destination;
+    if (!command.includes('alarm')) expect(output, command).toContain(endpoints[0]);
+  }
+});
+
+test('replica mode: a standby that is configured by its peer URLs is named by its client URLs', async () => {
+  using operator = new Operator();
+  await using pair = await ReplicaPair.start({ programs, syncerOptions: operator.syncerOptions });
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  await pair.syncer.until(status => status.member_lists?.destination.members[0]?.url !== undefined);
+  const status = await pair.syncer.status();
+  const advised = { ...status, hint: '`etcdctl --endpoints=DESTINATION endpoint status`' };
+  const completed = withCompleteCommands(advised, loadConfig({}, {}));
+  const command = suggestionsOf(completed).find(line => line.includes('endpoint status')) ?? '';
+  expect(await operator.succeed(command)).toContain(pair.members[0]?.clientUrl);
+});
