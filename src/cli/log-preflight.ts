@@ -1,5 +1,4 @@
 import { toSyncerError } from '../base/errors/errors.ts';
-import type { Finding } from '../base/errors/finding.ts';
 import { createLogger } from '../base/logger.ts';
 import type { Context } from '../config/context.ts';
 import { modeOf } from './modes.ts';
@@ -13,7 +12,6 @@ import { inMirrorDirection } from './stored-direction.ts';
 export async function logPreflight(
   { config, environment, logger }: Context,
   signal: AbortSignal,
-  onFinding?: (finding: Finding) => void,
 ): Promise<void> {
   // Silence the checks' own logging, because the start-up code logs the same connection errors.
   const silent = createLogger({ level: 'silent', format: 'json' });
@@ -25,10 +23,8 @@ export async function logPreflight(
       signal,
       isStandalone: false,
     };
-    for await (const finding of modeOf(config).preflight(options)) {
+    for await (const { check, state, code, text } of modeOf(config).preflight(options)) {
       if (signal.aborted) return;
-      onFinding?.(finding);
-      const { check, state, code, text } = finding;
       const isProblem = state === 'warning' || state === 'error';
       if (isProblem) logger.warn({ code, check }, `preflight: ${text}`);
       else if (state === 'notice') logger.info({ check }, `preflight: ${text}`);

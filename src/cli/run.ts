@@ -8,7 +8,6 @@ import { refuseUnsafeOptions } from '../config/applicability.ts';
 import { contextOf } from '../config/context.ts';
 import { completeCommands } from '../config/suggestions.ts';
 import { configWarnings } from '../config/warnings.ts';
-import { isAboutMixedEndpoints } from '../preflight/one-cluster.ts';
 import { Server } from '../server/server.ts';
 import { addOptions, settingsOf } from './command-options.ts';
 import { completeConfig } from './load-config.ts';
@@ -84,9 +83,7 @@ export function runCommand(parent: Command): void {
         refuseUnsafeOptions(loaded);
         mode.validateOptions(config);
         await mode.validateFiles(config, process.env);
-        preflight = logPreflight(context, stopPreflight.signal, finding => {
-          if (isAboutMixedEndpoints(finding)) server.reportConfigError(finding.text);
-        });
+        preflight = logPreflight(context, stopPreflight.signal);
         await server.run(() => announceService(loaded, process.env, logger));
       } catch (error) {
         if (error instanceof SyncerError)

@@ -20,6 +20,7 @@ import { buildStatus, withConfiguration } from './status/build-status.ts';
 import { CaughtUpTime } from './status/caught-up-time.ts';
 import { CertificateWatch } from './status/certificate-watch.ts';
 import { conditionsOf } from './status/conditions.ts';
+import { EndpointWatch } from './status/endpoint-watch.ts';
 import { etcdProbes } from './status/etcd-probes.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import { timeOf } from './status/figures.ts';
@@ -49,11 +50,11 @@ export class Server<M extends Mode = Mode> {
   readonly #blackHoles: BlackHoleWatch;
   readonly #workspace: WorkspaceWatch;
   readonly #caughtUp: CaughtUpTime;
+  readonly #endpoints: EndpointWatch;
   readonly #verdicts = new VerdictTracker();
   readonly #replicated = new ReplicatedTime();
   readonly #abort = new AbortController();
   readonly #startedMs = performance.now();
-  #configError: string | undefined;
   #hasStopped = false;
 
   constructor({ config, environment, logger }: Context, createMode: (context: ModeContext) => M) {
@@ -89,6 +90,7 @@ export class Server<M extends Mode = Mode> {
     this.#blackHoles = new BlackHoleWatch({ status, probes, errors, logger });
     this.#workspace = new WorkspaceWatch(config.dataDir.path);
     this.#caughtUp = new CaughtUpTime(currentConfig);
+    this.#endpoints = new EndpointWatch(currentConfig);
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions),
@@ -134,6 +136,7 @@ export class Server<M extends Mode = Mode> {
         await using _names = await this.#watchNames();
         await using _workspace = this.#workspace.start();
         await using _caughtUp = this.#caughtUp.start(this.#context.logger);
+        await using _endpoints = this.#endpoints.start(this.#context);
         await using _history = history?.start();
         // A promotion ends a passive instance, through which `promote` may be following it.
         await this.mode.run().finally(() => this.#forwarder.idle(signal));
@@ -168,11 +171,6 @@ export class Server<M extends Mode = Mode> {
     this.#abort.abort();
   }
 
-  /** Withholds a good verdict because of a mistake that would only take effect in a failure. */
-  reportConfigError(text: string): void {
-    this.#configError = text;
-  }
-
   status(): Status {
     const { config, errors, promotions } = this.#context;
     const modeStatus = this.mode.status();
@@ -188,12 +186,13 @@ export class Server<M extends Mode = Mode> {
     );
     const history = this.#context.history?.status;
     const dns = resolver.problems;
+    const { mismatch } = this.#endpoints;
     const status = {
       ...withConfiguration(common, config),
       ...(dns.length > 0 && { dns }),
       ...(history && { history }),
       ...(promotion && { promotion }),
-      ...(this.#configError !== undefined && { config_error: this.#configError }),
+      ...(mismatch !== undefined && { config_error: mismatch }),
       workspace: this.#workspace.status,
     };
     const nowMs = Date.now();

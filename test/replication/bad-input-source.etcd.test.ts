@@ -333,3 +333,15 @@ test("another cluster's URL among the source's endpoints rules out a good verdic
     'belong to different clusters',
   );
 });
+
+longTest("another cluster's URL is also found if it was down at the start", async () => {
+  await using pair = await Pair.start(both);
+  await using other = await EtcdCluster.start({ programs: release });
+  const { destination, syncer } = pair;
+  for (const member of other.members) await member.stop('SIGKILL');
+  syncer.start([`--dest-endpoints=${[...destination.endpoints, ...other.endpoints]}`]);
+  await syncer.until(({ verdict }) => verdict?.state === 'good');
+  for (const member of other.members) member.start();
+  await syncer.until(({ verdict }) => verdict?.code === 'CONFIG_INVALID');
+  expect((await syncer.status()).config_error).toContain('from --dest-endpoints');
+});
