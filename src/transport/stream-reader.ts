@@ -22,6 +22,8 @@ const MAX_QUICK_REDIALS = 15;
 const REPLACED_WITHIN_MS = 250;
 /** Longer than an election timeout, within which the members would ignore that process. */
 const GIVE_WAY_MS = 3_000;
+/** A member that closes a stream twice within this time is worth a warning. */
+const REPEATED_CLOSE_MS = 60_000;
 /** rafthttp ConnReadTimeout, which spans three link heartbeats. */
 const READ_TIMEOUT_MS = 5_000;
 /**
@@ -89,6 +91,7 @@ export class StreamReader {
   #url: string | undefined;
   #quickRedials = 0;
   #givesWayUntilMs = 0;
+  #closedMs = Number.NEGATIVE_INFINITY;
   #lastError: string | undefined;
   #heardMs: number | undefined;
 
@@ -210,7 +213,7 @@ export class StreamReader {
       await finished(response);
       if (this.#options.givesWay && performance.now() - openedMs < REPLACED_WITHIN_MS)
         this.#givesWayUntilMs = performance.now() + GIVE_WAY_MS;
-      this.#reportFailure('PEER_UNREACHABLE', 'closed by the member');
+      this.#reportClose();
     } catch (error) {
       if (!hasMoved) this.#reportFailure('PEER_UNREACHABLE', errorText(error));
     } finally {
@@ -261,18 +264,25 @@ export class StreamReader {
     this.#options.onRemoved();
   }
 
+  /** A healthy member closes its streams whenever it installs a snapshot. */
+  #reportClose(): void {
+    const isRepeated = performance.now() - this.#closedMs < REPEATED_CLOSE_MS;
+    this.#closedMs = performance.now();
+    this.#reportFailure('PEER_UNREACHABLE', 'closed by the member', isRepeated ? 'warn' : 'info');
+  }
+
   /**
    * Logs each distinct failure once while the stream is down. A dead member would otherwise flood
    * the log.
    */
-  #reportFailure(code: ErrorCode, reason: string): void {
+  #reportFailure(code: ErrorCode, reason: string, level: 'warn' | 'info' = 'warn'): void {
     const { logger, kind, member } = this.#options;
     if (this.#abort.signal.aborted) return;
     this.#lastError = reason;
     if (this.#reported.has(reason) || this.#reported.size >= MAX_REPORTED) return;
     this.#reported.add(reason);
-    logger.warn(
-      { code, peer: formatId(member.id), stream: kind, reason },
+    logger[level](
+      { ...(level === 'warn' && { code }), peer: formatId(member.id), stream: kind, reason },
       'stream disconnected, reconnecting',
     );
   }

@@ -19,6 +19,8 @@ describe.concurrent.each(releases)('$version', programs => {
     await until(() => load.done >= 200, 'the load to finish');
     await load.stop();
     await pair.untilEqual();
+    // A member closes its streams when it installs the snapshot.
+    expect(pair.syncer.output).not.toMatch(/"level":"warn".*closed by the member/);
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
   });
 });
