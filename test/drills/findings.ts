@@ -45,6 +45,8 @@ export interface DrillOptions {
   readonly episodes: number;
   /** Conditions that override the seed's, and steps that replace its steps; '' = none. */
   readonly life: string;
+  /** The only scenario of the pods drill to run; empty for all. */
+  readonly scenario: string;
   /** Seconds after which the lifecycle drill takes a pair to be stuck. */
   readonly timeout: number;
 }

@@ -89,6 +89,7 @@ const OPTIONS = {
   minutes: { type: 'string', default: '' },
   episodes: { type: 'string', default: '8' },
   life: { type: 'string', default: '' },
+  scenario: { type: 'string', default: '' },
   timeout: { type: 'string', default: '120' },
   json: { type: 'string', default: '' },
   help: { type: 'boolean', default: false },
@@ -124,6 +125,7 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --life <text>          lifecycle conditions to fix, such as mode=mirror, and any steps to replay;
                          network=sites runs it on two sites with real network faults, as root
   --timeout <seconds>    time after which lifecycle takes a pair to be stuck (120)
+  --scenario <name>      run only this scenario of the pods drill, such as replica-new
   --seed <n>             the first seed (1)
   --json <file>          also write the results as JSON
 
@@ -173,6 +175,7 @@ async function main(): Promise<number> {
     minutes: values.minutes === '' ? 0 : count(values.minutes, 'minutes'),
     episodes: count(values.episodes, 'episodes'),
     life: values.life,
+    scenario: values.scenario,
     timeout: count(values.timeout, 'timeout'),
   };
   const results: Result[] = [];

@@ -119,7 +119,8 @@ export const maintenance: Step = async (pair, results) => {
     await stopService(pair);
     await release.exec(PODS[0], 'preflight');
     await release.upgrade(current, 'maintenance=false');
-    await namespace.kubectl('delete', 'pods', `--selector=${SELECTOR}`);
+    // If the rolling update deletes a pod first, kubectl would wait for its successor to go too.
+    await namespace.kubectl('delete', 'pods', '--wait=false', `--selector=${SELECTOR}`);
     await release.settle();
   });
   if (mode === 'replica') return;
