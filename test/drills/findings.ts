@@ -45,8 +45,8 @@ export interface DrillOptions {
   readonly episodes: number;
   /** Conditions that override the seed's, and steps that replace its steps; '' = none. */
   readonly life: string;
-  /** The only scenario of the pods drill to run; empty for all. */
-  readonly scenario: string;
+  /** A regular expression for the names of the parts to run; '' = all. */
+  readonly parts: string;
   /** Seconds after which the lifecycle drill takes a pair to be stuck. */
   readonly timeout: number;
 }
@@ -70,6 +70,13 @@ export interface Finding {
  */
 export class Findings {
   readonly rows: Finding[] = [];
+  partsRun = 0;
+  readonly #parts: RegExp | undefined;
+
+  /** @param parts skips the parts whose name does not match */
+  constructor(parts?: RegExp) {
+    this.#parts = parts;
+  }
 
   figure(what: string, value: string | number): void {
     this.rows.push({ what, value: String(value) });
@@ -91,6 +98,8 @@ export class Findings {
    * one.
    */
   async part(name: string, run: () => Promise<void>): Promise<void> {
+    if (this.#parts?.test(name) === false) return;
+    this.partsRun += 1;
     console.error(`  ${name}`);
     const before = this.rows.length;
     try {

@@ -89,7 +89,7 @@ const OPTIONS = {
   minutes: { type: 'string', default: '' },
   episodes: { type: 'string', default: '8' },
   life: { type: 'string', default: '' },
-  scenario: { type: 'string', default: '' },
+  parts: { type: 'string', default: '' },
   timeout: { type: 'string', default: '120' },
   json: { type: 'string', default: '' },
   help: { type: 'boolean', default: false },
@@ -125,7 +125,8 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --life <text>          lifecycle conditions to fix, such as mode=mirror, and any steps to replay;
                          network=sites runs it on two sites with real network faults, as root
   --timeout <seconds>    time after which lifecycle takes a pair to be stuck (120)
-  --scenario <name>      run only this scenario of the pods drill, such as replica-new
+  --parts <pattern>      run only the parts whose name matches this regular expression, such as
+                         replica-new in the pods drill
   --seed <n>             the first seed (1)
   --json <file>          also write the results as JSON
 
@@ -175,7 +176,7 @@ async function main(): Promise<number> {
     minutes: values.minutes === '' ? 0 : count(values.minutes, 'minutes'),
     episodes: count(values.episodes, 'episodes'),
     life: values.life,
-    scenario: values.scenario,
+    parts: values.parts,
     timeout: count(values.timeout, 'timeout'),
   };
   const results: Result[] = [];
@@ -202,12 +203,13 @@ async function main(): Promise<number> {
 
 /** A drill that throws is recorded as failed, so that the others still run. */
 async function runDrill(drill: Drill, options: DrillOptions): Promise<Result> {
-  const findings = new Findings();
+  const findings = new Findings(new RegExp(options.parts));
   const lacking = drill.missingTools?.(options) ?? [];
   if (lacking.length > 0) return { drill: drill.name, seconds: 0, findings, lacking };
   const startedMs = performance.now();
   try {
     await drill.run(options, findings);
+    if (options.parts !== '' && findings.partsRun === 0) throw new Error('no part matches --parts');
   } catch (error) {
     console.error(error);
     findings.none('aborted by an error', [error instanceof Error ? error.message : String(error)]);

@@ -32,9 +32,6 @@ export const pods: Drill = {
     return [...missingPrograms(), ...unmet];
   },
   async run(options, findings) {
-    const scenarios = SCENARIOS.filter(({ name }) => ['', name].includes(options.scenario));
-    if (scenarios.length === 0)
-      throw new Error(`--scenario must be one of ${SCENARIOS.map(({ name }) => name).join(', ')}`);
     findings.figure('base image', BASE_DESCRIPTION);
     await using machine = await Machine.create();
     console.error(`  building the images on ${BASE_DESCRIPTION}`);
@@ -43,7 +40,7 @@ export const pods: Drill = {
     const cluster = await Cluster.start(machine, options.source, archives);
     const versions = '{..kubeletVersion}, {..containerRuntimeVersion}';
     findings.figure('node', await cluster.kubectl(['get', 'nodes', `-o=jsonpath=${versions}`]));
-    for (const scenario of scenarios)
+    for (const scenario of SCENARIOS)
       await findings.part(scenario.name, () =>
         runScenario(cluster, scenario, builds, options, findings),
       );
