@@ -265,7 +265,13 @@ async function linked(
 
 /** Maps member names to hex IDs, the form in which peers identify themselves. */
 async function memberIds(cluster: EtcdCluster): Promise<ReadonlyMap<string, string>> {
-  const lines = (await cluster.etcdctl(['member', 'list'])).trim().split('\n');
+  let list = '';
+  // Under load, a single attempt can time out.
+  await until(async () => {
+    list = await cluster.etcdctl(['member', 'list']);
+    return true;
+  }, 'the member list');
+  const lines = list.trim().split('\n');
   return new Map(
     lines.map(line => {
       const [id = '', , name = ''] = line.split(',').map(field => field.trim());
