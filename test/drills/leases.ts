@@ -136,7 +136,10 @@ async function tryRevoke(client: Etcd3, ID: string): Promise<boolean> {
     } catch (error) {
       if (error instanceof EtcdLeaseInvalidError) return false;
       // Members can be overloaded, since everything runs on one machine.
-      if (!(error instanceof Error && isRecoverableError(error))) throw error;
+      if (!(error instanceof Error)) throw error;
+      // After several timeouts, the client's circuit breaker rejects calls for a few seconds.
+      if ('isBrokenCircuitError' in error) await sleep(1_000);
+      else if (!isRecoverableError(error)) throw error;
     }
   }
 }
