@@ -43,6 +43,7 @@ export const snapshotKills: Drill = {
         file,
         dataDir: join(folder.path, `killed-${completed}`),
       };
+      const killsBefore = kills;
       for (let hasEnded = false; !hasEnded; ) {
         const startedMs = performance.now();
         await using program = await startBootstrap(bootstrapOptions);
@@ -62,8 +63,9 @@ export const snapshotKills: Drill = {
         }
         hasEnded = true;
         // The earlier timing may have been inflated by load on the machine. Most runs would then
-        // finish before they are killed.
-        wholeSeconds = Math.min(wholeSeconds, (performance.now() - startedMs) / 1_000);
+        // finish before they are killed. A resumed run is no measure, since it has less to do.
+        if (kills === killsBefore)
+          wholeSeconds = Math.min(wholeSeconds, (performance.now() - startedMs) / 1_000);
         const code = await program.exited();
         if (code !== 0) faults.push(`exit code ${code}: ${program.stderr.slice(-300)}`);
       }
