@@ -1,6 +1,6 @@
 import { errorText } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import { pause, repeat } from '../base/util/pause.ts';
+import { pause, startRepeating } from '../base/util/pause.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
@@ -47,14 +47,7 @@ export class OldSourceMonitor {
 
   /** Disposing of the result waits for any write to the data directory. */
   start(): AsyncDisposable {
-    const abort = new AbortController();
-    const done = repeat(() => this.#watch(abort.signal), FIND_MS, abort.signal);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        abort.abort();
-        await done;
-      },
-    };
+    return startRepeating(signal => this.#watch(signal), FIND_MS);
   }
 
   async #watch(signal: AbortSignal): Promise<void> {

@@ -24,6 +24,21 @@ export async function repeat(
   }
 }
 
+/** Starts `repeat`. Disposing of the result aborts the signal, and waits for the current run. */
+export function startRepeating(
+  work: (signal: AbortSignal) => Promise<unknown>,
+  delayMs: number,
+): AsyncDisposable {
+  const stopped = new AbortController();
+  const running = repeat(() => work(stopped.signal), delayMs, stopped.signal);
+  return {
+    [Symbol.asyncDispose]: async () => {
+      stopped.abort();
+      await running;
+    },
+  };
+}
+
 /**
  * Returns a signal that is aborted with `signal`, or after `timeoutMs`. AbortSignal.timeout cannot
  * be used here: inside AbortSignal.any, Node.js 20 garbage-collects it and it never fires.

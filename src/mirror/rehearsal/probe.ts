@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { pause, repeat } from '../../base/util/pause.ts';
+import { pause, startRepeating } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { Context } from '../../config/context.ts';
@@ -30,14 +30,7 @@ export class RehearsalProbe {
   }
 
   start(): AsyncDisposable {
-    const stopped = new AbortController();
-    const done = repeat(() => this.#poll(stopped.signal), 0, stopped.signal);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        stopped.abort();
-        await done;
-      },
-    };
+    return startRepeating(signal => this.#poll(signal), 0);
   }
 
   async #poll(signal: AbortSignal): Promise<void> {

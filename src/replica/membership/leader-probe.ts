@@ -1,7 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { repeat } from '../../base/util/pause.ts';
+import { startRepeating } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { ClientPorts } from '../peer/client-ports.ts';
@@ -28,14 +28,7 @@ export class LeaderProbe {
   }
 
   start(): AsyncDisposable {
-    const stopped = new AbortController();
-    const polling = repeat(() => this.#poll(stopped.signal), POLL_MS, stopped.signal);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        stopped.abort();
-        await polling;
-      },
-    };
+    return startRepeating(signal => this.#poll(signal), POLL_MS);
   }
 
   async #poll(signal: AbortSignal): Promise<void> {

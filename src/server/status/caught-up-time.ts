@@ -1,6 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { repeat } from '../../base/util/pause.ts';
+import { startRepeating } from '../../base/util/pause.ts';
 import type { Config } from '../../config/options.ts';
 import type { Status } from './status.ts';
 
@@ -26,14 +26,7 @@ export class CaughtUpTime {
   }
 
   start(logger: Logger): AsyncDisposable {
-    const stopped = new AbortController();
-    const running = repeat(() => this.#read(logger), READ_MS, stopped.signal);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        stopped.abort();
-        await running;
-      },
-    };
+    return startRepeating(() => this.#read(logger), READ_MS);
   }
 
   async #read(logger: Logger): Promise<void> {

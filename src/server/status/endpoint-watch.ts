@@ -1,6 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { createLogger, type Logger } from '../../base/logger.ts';
-import { repeat } from '../../base/util/pause.ts';
+import { startRepeating } from '../../base/util/pause.ts';
 import { compareEndpoints } from '../../config/compare-endpoints.ts';
 import type { Context } from '../../config/context.ts';
 import type { Side } from '../../config/load.ts';
@@ -27,15 +27,7 @@ export class EndpointWatch {
   }
 
   start({ environment, logger }: Context): AsyncDisposable {
-    const stopped = new AbortController();
-    const check = (): Promise<void> => this.#check(environment, logger, stopped.signal);
-    const running = repeat(check, LOGIN_RETRY_MS, stopped.signal);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        stopped.abort();
-        await running;
-      },
-    };
+    return startRepeating(signal => this.#check(environment, logger, signal), LOGIN_RETRY_MS);
   }
 
   async #check(

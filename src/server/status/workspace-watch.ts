@@ -1,7 +1,7 @@
 import { access, constants } from 'node:fs/promises';
 import { errorText } from '../../base/errors/errors.ts';
 import { freeBytes } from '../../base/util/files.ts';
-import { repeat } from '../../base/util/pause.ts';
+import { startRepeating } from '../../base/util/pause.ts';
 import type { Status } from './status.ts';
 
 const CHECK_MS = 10_000;
@@ -23,14 +23,7 @@ export class WorkspaceWatch {
 
   /** Disposing of the result waits for a check that is running. */
   start(): AsyncDisposable {
-    const stopped = new AbortController();
-    const running = repeat(() => this.#check(), CHECK_MS, stopped.signal);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        stopped.abort();
-        await running;
-      },
-    };
+    return startRepeating(() => this.#check(), CHECK_MS);
   }
 
   async #check(): Promise<void> {
