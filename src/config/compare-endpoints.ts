@@ -2,7 +2,7 @@ import { orAborted } from '../base/util/or-aborted.ts';
 import { toId } from '../etcd/client/int64.ts';
 import type { Context } from './context.ts';
 import { openDestinationClient } from './destination-client.ts';
-import type { Side } from './load.ts';
+import { configuredSide, type Side } from './load.ts';
 import { openSourceClient } from './source-client.ts';
 
 const DEADLINE_MS = 3_000;
@@ -39,6 +39,7 @@ export async function compareEndpoints(
   const [first, ...others] = responses.filter(({ id }) => id !== 0n);
   const other = others.find(({ id }) => id !== first?.id);
   if (other === undefined) return { isComplete };
-  const mismatch = `${first?.url} and ${other.url} belong to different clusters: remove the wrong one from --${side}-endpoints`;
+  const flag = `--${configuredSide(side, context.config)}-endpoints`;
+  const mismatch = `${first?.url} and ${other.url} belong to different clusters: remove the wrong one from ${flag}`;
   return { mismatch, isComplete };
 }

@@ -193,6 +193,11 @@ function isReversed({ hasSwappedLogins, reversedEndpoints }: Direction): boolean
   return hasSwappedLogins === true || reversedEndpoints !== undefined;
 }
 
+/** Returns the prefix of the options that describe the cluster which now has this role. */
+export function configuredSide(side: Side, direction: Direction): Side {
+  return (side === 'source') === isReversed(direction) ? 'dest' : 'source';
+}
+
 /** The certificate files for the client API of a cluster. */
 export function tlsFilesOf<S extends Side>(
   side: S,
@@ -202,7 +207,7 @@ export function tlsFilesOf<S extends Side>(
     ca: config[`${side}Cacert`],
     cert: config[`${side}Cert`],
     key: config[`${side}Key`],
-    caFlag: (side === 'source') === isReversed(config) ? '--dest-cacert' : '--source-cacert',
+    caFlag: `--${configuredSide(side, config)}-cacert`,
   };
 }
 
