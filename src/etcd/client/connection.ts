@@ -77,6 +77,9 @@ export interface Decoder<T> {
   decode(bytes: Uint8Array): T;
 }
 
+/** The sizes of a call whose request or response may be large. */
+type LargeCall = Partial<Pick<GrpcRequest, 'maxBytes' | 'paddingBytes'>>;
+
 export interface StreamListener {
   readonly onMessage: (message: Uint8Array) => void;
   /** Called once, with undefined if the server ended the stream cleanly. */
@@ -285,17 +288,16 @@ export class EtcdConnection {
   /**
    * Makes a unary call to the current endpoint.
    *
-   * @param maxBytes size limit for a potentially large response. Such calls always go through
-   *   Http2Calls
+   * @param large if given, the call always goes through Http2Calls
    */
   protected async call<T>(
     method: string,
     request: Uint8Array,
     decoder: Decoder<T>,
-    maxBytes?: number,
+    large?: LargeCall,
   ): Promise<T> {
     const send = (token: string): Promise<T> =>
-      this.#callOnce(method, request, decoder, token, maxBytes);
+      this.#callOnce(method, request, decoder, token, large);
     const { compression } = this.#options;
     try {
       return await this.#withToken(send);
@@ -346,15 +348,16 @@ export class EtcdConnection {
     message: Uint8Array,
     decoder: Decoder<T>,
     token: string,
-    maxBytes?: number,
+    large?: LargeCall,
   ): Promise<T> {
     const { endpoint } = this;
     const path = pathOf(method);
     const response = await this.#awaitResponse<Buffer>(method, callback => {
       const timeoutMs = this.#deadlineOrThrow(method);
-      if (this.#options.usesHttp2 === true || maxBytes !== undefined) {
+      if (this.#options.usesHttp2 === true || large !== undefined) {
         const limits = {
-          maxBytes: maxBytes ?? MAX_RECEIVE_BYTES,
+          maxBytes: MAX_RECEIVE_BYTES,
+          ...large,
           timeoutMs,
           isRead: isRead(method),
         };

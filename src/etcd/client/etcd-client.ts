@@ -23,6 +23,8 @@ import { toBigInt, toId, toLong, toNumber } from './int64.ts';
 
 /** etcd sends 32 KiB at a time. */
 const MAX_SNAPSHOT_MESSAGE_BYTES = 4 * 1024 * 1024;
+/** Field 2 of RangeRequest, with a length. */
+const RANGE_END_TAG = 0x12;
 const AS_BYTES: Decoder<Uint8Array> = { decode: bytes => bytes };
 
 /** A generated request type with some of its 64-bit fields replaced: the client converts them to Long. */
@@ -116,8 +118,8 @@ export class EtcdClient extends EtcdConnection {
    * data keeps arriving.
    */
   range(request: RangeRequest): Promise<pb.RangeResponse> {
-    const maxBytes = request.limit === undefined ? undefined : MAX_RECEIVE_BYTES;
-    return this.call('KV/Range', encodeRange(request), pb.RangeResponse, maxBytes);
+    const large = request.limit === undefined ? undefined : { maxBytes: MAX_RECEIVE_BYTES };
+    return this.call('KV/Range', encodeRange(request), pb.RangeResponse, large);
   }
 
   /** Reads single keys in one transaction. */
@@ -128,7 +130,14 @@ export class EtcdClient extends EtcdConnection {
 
   /** A RangeResponse as undecoded bytes, for callers that read all keys. */
   rangeBytes(request: RangeRequest, maxBytes?: number): Promise<Uint8Array> {
-    return this.call('KV/Range', encodeRange(request), AS_BYTES, maxBytes);
+    const large = maxBytes === undefined ? undefined : { maxBytes };
+    return this.call('KV/Range', encodeRange(request), AS_BYTES, large);
+  }
+
+  /** Sends a range request without a key, whose `range_end` is this many zeros. */
+  async paddedRange(paddingBytes: number): Promise<void> {
+    const head = new Writer().uint(RANGE_END_TAG).uint(paddingBytes).finish();
+    await this.call('KV/Range', head, AS_BYTES, { paddingBytes });
   }
 
   deleteRange(request: pb.DeleteRangeRequest.$Properties): Promise<pb.DeleteRangeResponse> {

@@ -5,10 +5,11 @@ const PREFIX_BYTES = 5;
 /** Holds a whole message of a snapshot, which then needs no concatenation. */
 const INFLATE_CHUNK_BYTES = 33 * 1024;
 
-export function frame(message: Uint8Array): Buffer {
+/** @param paddingBytes counted as part of the message, and sent after the result */
+export function frame(message: Uint8Array, paddingBytes = 0): Buffer {
   const framed = Buffer.allocUnsafe(PREFIX_BYTES + message.length);
   framed.writeUInt8(0);
-  framed.writeUInt32BE(message.length, 1);
+  framed.writeUInt32BE(message.length + paddingBytes, 1);
   framed.set(message, PREFIX_BYTES);
   return framed;
 }

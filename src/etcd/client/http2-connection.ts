@@ -13,6 +13,7 @@ import { FrameReader, frame, MessageTooLarge } from './grpc-frames.ts';
  * at once.
  */
 const SESSION_MB = 256;
+const ZEROS = Buffer.alloc(64 * 1024);
 
 export interface GrpcRequest {
   /** The method's path, such as `/etcdserverpb.KV/Txn`. */
@@ -20,6 +21,8 @@ export interface GrpcRequest {
   readonly headers: Readonly<Record<string, string>>;
   /** The largest response message that is accepted. */
   readonly maxBytes: number;
+  /** The message of a unary call continues with this many zeros, which take no memory. */
+  readonly paddingBytes?: number;
   /** Asks for responses in gzip. The request's own messages are sent as they are. */
   readonly isGzip?: boolean;
   /** Measures the responses. */
@@ -117,6 +120,7 @@ export class GrpcCall {
   readonly #listener: GrpcListener;
   readonly #frames: FrameReader;
   readonly #meter: GrpcRequest['meter'];
+  readonly #paddingBytes: number;
   /** Node.js can emit the body's first chunks just before the `response` event. */
   readonly #earlyChunks: Buffer[] = [];
   /** The request messages so far, for as long as the call may have to be repeated. */
@@ -137,6 +141,7 @@ export class GrpcCall {
     this.#listener = listener;
     this.isGzip = request.isGzip === true;
     this.#meter = request.meter;
+    this.#paddingBytes = request.paddingBytes ?? 0;
     this.#frames = new FrameReader(request.maxBytes, this.isGzip);
     this.#listenTo(stream);
   }
@@ -170,7 +175,7 @@ export class GrpcCall {
   send(message: Uint8Array): void {
     this.#isUnary = true;
     this.#repeatable?.push(message);
-    this.#stream.end(frame(message));
+    sendPadded(this.#stream, frame(message, this.#paddingBytes), this.#paddingBytes);
   }
 
   write(message: Uint8Array): void {
@@ -256,6 +261,18 @@ export class GrpcCall {
     this.#hasEnded = true;
     this.#listener.onEnd(error);
   }
+}
+
+/** Ends the stream with `chunk` and the padding. It stops early if the server closes the stream. */
+function sendPadded(stream: ClientHttp2Stream, chunk: Buffer, paddingBytes: number): void {
+  if (paddingBytes === 0) {
+    stream.end(chunk);
+    return;
+  }
+  const zeros = ZEROS.subarray(0, paddingBytes);
+  stream.write(chunk, () => {
+    if (stream.writable) sendPadded(stream, zeros, paddingBytes - zeros.length);
+  });
 }
 
 function serviceError(code: number, details: string): ServiceError {

@@ -20,7 +20,7 @@ const SEND_LIMIT = /trying to send message larger than max \(\d+ vs\. (\d+)\)/;
 /** Upper bound on a request's size beyond its payload. */
 const ENVELOPE_BYTES = 1024;
 
-type Reader = Pick<EtcdClient, 'range'>;
+type Reader = Pick<EtcdClient, 'paddedRange'>;
 
 /** A server limit: either its exact value, or a lower bound. */
 export interface Limit {
@@ -64,7 +64,7 @@ async function limitBelow(client: Reader, bytes: number): Promise<number | undef
 /** Returns the error text with which a read of this size is rejected. */
 async function rejectionText(client: Reader, bytes: number): Promise<string> {
   try {
-    await client.range({ key: new Uint8Array(0), range_end: new Uint8Array(bytes) });
+    await client.paddedRange(bytes);
     return '';
   } catch (error) {
     const text = etcdText(error);

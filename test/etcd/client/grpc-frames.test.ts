@@ -6,7 +6,7 @@ test('reassembles messages however their bytes are split', () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 20 }));
   const sizes = fc.array(fc.integer({ min: 1, max: 30 }), { minLength: 1 });
   const property = fc.property(messages, sizes, (sent, chunkSizes) => {
-    const bytes = Buffer.concat(sent.map(frame));
+    const bytes = Buffer.concat(sent.map(each => frame(each)));
     const reader = new FrameReader(20);
     const received: Uint8Array[] = [];
     for (let [at, i] = [0, 0]; at < bytes.length; i += 1) {

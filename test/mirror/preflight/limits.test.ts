@@ -11,12 +11,12 @@ const MIB = 1024 * 1024;
 /** A member behind a slow link: it rejects an oversized request at once, and a large one times out. */
 function slowMember(limit: number): EtcdClient {
   const receiveLimit = limit + MIB / 2;
-  const range = async ({ range_end: { length } }: { range_end: Uint8Array }): Promise<never> => {
+  const paddedRange = async (length: number): Promise<never> => {
     const etcd = `grpc: received message larger than max (${length} vs. ${receiveLimit})`;
     if (length > receiveLimit) throw new SyncerError('DEST_LIMITS', etcd, { etcd });
     throw new SyncerError('SOURCE_UNREACHABLE', 'timeout', { status: status.DEADLINE_EXCEEDED });
   };
-  return { range, txnOf: async () => ({}) } as unknown as EtcdClient;
+  return { paddedRange, txnOf: async () => ({}) } as unknown as EtcdClient;
 }
 
 test.each([1.5 * MIB, 10 * MIB])('finds a limit of %d without uploading that much', async value => {

@@ -13,6 +13,7 @@ import { maxRequestBytes, maxTxnOps } from '../../../src/mirror/preflight/limits
 import { checkRemoteAdmin } from '../../../src/preflight/host.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
+import { FaultLink } from '../../kit/fault-link.ts';
 import { GrpcProxy } from '../../kit/grpc-proxy.ts';
 import { Pair } from '../../kit/pair.ts';
 import { freePort } from '../../kit/ports.ts';
@@ -386,4 +387,21 @@ describe('probing request limits', () => {
     const [raised] = await viaProxy(other, '--max-send-bytes=4000000');
     expect(raised).toEqual({ value: 3_000_000, isExact: true });
   });
+
+  test.each(releases)(
+    'neither allocates nor uploads the oversized read, with etcd $version',
+    async programs => {
+      await using cluster = await EtcdCluster.start({ programs });
+      await using link = await FaultLink.start(cluster.endpoints[0], { records: true });
+      link.set({ delayMs: 30, bytesPerSecond: 400_000 });
+      const login = { tls: undefined, user: undefined, password: undefined };
+      using client = new EtcdClient({ endpoints: [link.url], ...login });
+      const before = process.memoryUsage().arrayBuffers;
+      for (let i = 0; i < 3; i += 1) {
+        expect(await maxRequestBytes(client)).toEqual({ value: 1_572_864, isExact: true });
+        expect(process.memoryUsage().arrayBuffers - before).toBeLessThan(2 ** 23);
+      }
+      expect(Buffer.concat(link.recorded.flatMap(({ sent }) => sent)).length).toBeLessThan(2 ** 21);
+    },
+  );
 });
