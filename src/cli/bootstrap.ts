@@ -2,6 +2,7 @@ import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
+import { limitHeapGrowth } from '../base/util/heap.ts';
 import { contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import { requireEndpoints, requireMirrorConfig } from '../config/required.ts';
@@ -92,6 +93,7 @@ export function bootstrapCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & BootstrapFlags) => {
+      limitHeapGrowth();
       const config = await inMirrorDirection(await loadKeyConfig(options));
       requireMirror('bootstrap', config);
       validateFlags(options);
