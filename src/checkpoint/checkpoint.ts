@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { z } from 'zod';
+import * as z from 'zod';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { EMPTY_BYTES, toByteString, utf8ToByteString } from '../base/model/bytes.ts';

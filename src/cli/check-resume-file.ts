@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import { z } from 'zod';
+import * as z from 'zod';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { readIfExists, replaceFile } from '../base/util/files.ts';
 import type { DestinationConfig } from '../config/options/destination.ts';

@@ -1,7 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { mkdir, open, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { diskSpaceShortage, syncDirectory, writeAll } from '../base/util/files.ts';
 import { NATURAL } from '../base/util/stored-json.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { SyncerError } from '../base/errors/errors.ts';
 import { HEX_ID } from '../base/util/stored-json.ts';
 import type { RunningSyncer } from './admin-client.ts';

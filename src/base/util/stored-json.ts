@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 
 /* Building blocks for the schemas of JSON that is stored in the data directory or at the destination. */
 

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { StateReader } from '../../base/model/changes.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import { type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { NATURAL } from '../../base/util/stored-json.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 

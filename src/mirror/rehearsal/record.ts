@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';

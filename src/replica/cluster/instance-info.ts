@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { NATURAL } from '../../base/util/stored-json.ts';
 import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 

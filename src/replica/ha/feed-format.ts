@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import {

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Member } from '../../base/model/changes.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';

@@ -1,5 +1,5 @@
 import { createReadStream } from 'node:fs';
-import { z } from 'zod';
+import * as z from 'zod';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { replaceFile } from '../../base/util/files.ts';
 import { mapRepeats } from '../../base/util/map-repeats.ts';

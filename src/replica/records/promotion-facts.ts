@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import type { Config } from '../../config/options.ts';
 import { URL_TEXT } from '../cluster/instance-info.ts';

@@ -1,6 +1,6 @@
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
-import { z } from 'zod';
+import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { z } from 'zod';
+import * as z from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import type { Context } from '../../config/context.ts';

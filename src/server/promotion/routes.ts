@@ -1,5 +1,5 @@
 import type { IncomingMessage } from 'node:http';
-import { z } from 'zod';
+import * as z from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import type { Route } from '../http/routes.ts';
 import type { PromotionQueue } from './queue.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { ReplicationConfig } from '../../config/options/replication.ts';
 import { AtomicFile, type FileFormat } from '../../storage/data-dir/atomic-file.ts';

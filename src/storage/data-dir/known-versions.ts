@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { FileFormat } from './atomic-file.ts';
 
 /** The current and previous etcd versions of the source's members, one per member. */

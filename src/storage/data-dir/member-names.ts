@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { FileFormat } from './atomic-file.ts';
 
 const ID = z.string().regex(/^[0-9a-f]{1,16}$/);

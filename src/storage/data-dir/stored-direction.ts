@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { FileFormat } from './atomic-file.ts';
 
