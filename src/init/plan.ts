@@ -194,7 +194,9 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
 function findLearnerObstacle({ source, config }: Facts): string | undefined {
   const manager = source.contents?.manager;
   if (manager !== undefined) return `the source is managed by ${manager}`;
-  return config.sourcePeers.length === 0 && hasOnlyLocalPeers(source, config.sourceEndpoints)
+  if (config.sourcePeers.length > 0) return undefined;
+  if (peerUrlsOf(source).length === 0) return 'the source is a proxy, which lists no peer URLs';
+  return hasOnlyLocalPeers(source, config.sourceEndpoints)
     ? 'the source is on another host, and its peer URLs are loopback addresses'
     : undefined;
 }
@@ -211,6 +213,8 @@ function findReplicaObstacle({ config, given, source, dest }: Facts): string | u
     return `the destination is managed by ${dest.contents.manager}`;
   if (dest.contents.wasWritten || given.onNonempty !== undefined)
     return 'replica mode needs a destination that was never written to';
+  if (config.standbyPeers.length + peerUrlsOf(dest).length === 0)
+    return 'the destination is a proxy, which lists no peer URLs';
   if (config.standbyPeers.length === 0 && hasOnlyLocalPeers(dest, config.destEndpoints))
     return "replica mode cannot reach the destination's peer URLs, which are loopback addresses";
   if (hasPeerTls(source) !== hasPeerTls(dest)) return 'only one cluster has TLS on its peer ports';

@@ -11,13 +11,14 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { hasAuth } from '../etcd/client/has-auth.ts';
 import { readHeader } from '../etcd/client/header.ts';
+import { toId } from '../etcd/client/int64.ts';
 import { hasKeysUnder } from '../etcd/client/prefix.ts';
+import { maxRequestBytes, maxTxnOps } from '../etcd/client/request-limits.ts';
 import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { detectManager } from '../learner/membership/learner-promoted.ts';
 import { listMembers } from '../learner/membership/source-members.ts';
 import { KUBERNETES_PREFIX } from '../mirror/audit/key-survey.ts';
 import { checkDestinationContents } from '../mirror/preflight/destination.ts';
-import { maxRequestBytes, maxTxnOps } from '../mirror/preflight/limits.ts';
 import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
 import type { Cluster, Contents, Destination } from './plan.ts';
@@ -56,7 +57,10 @@ export function listPeerUrls(side: Side, context: Context): Promise<string[]> {
 async function surveyCluster(client: EtcdClient): Promise<Cluster> {
   const view = await listMembers(client, { linearizable: false });
   const members = view.members.filter(member => !(member.isLearner || isVirtual(member)));
-  const cluster = { clusterId: view.clusterId, members, isStandby: view.members.some(isVirtual) };
+  // A proxy answers that request itself, and leaves the ID out.
+  const clusterId =
+    view.clusterId || toId((await unlessDenied(client.status()))?.header?.cluster_id);
+  const cluster = { clusterId, members, isStandby: view.members.some(isVirtual) };
   // A standby may have no leader, so the other requests could time out.
   if (cluster.isStandby) return { ...cluster, hasAuth: false };
   if (!(await hasAuth(client))) return { ...cluster, hasAuth: false, contents: await read(client) };
@@ -111,6 +115,8 @@ async function withClient<T>(
 function likelyMistake(side: Side, config: Config, code: ErrorCode): string | undefined {
   if (config[`${side}Endpoints`].some(url => /:2380\/?$/.test(url)))
     return `2380 is usually a peer port, but --${side}-endpoints takes client URLs (2379 by default)`;
+  if (code === 'DEST_PERMISSION')
+    return `--dest-user needs to read and write the replicated keys, and those under ${config.checkpointPrefix}`;
   if (code === 'TLS_UNTRUSTED')
     return "check that the source's and the destination's folders or files are not swapped";
   return undefined;

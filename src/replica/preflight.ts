@@ -4,11 +4,9 @@ import type { Member } from '../base/model/changes.ts';
 import type { SourceIdentity } from '../base/model/source-identity.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
-import { formatBytes } from '../base/util/units.ts';
 import { peerFilesOf } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { standbyAdvertiseUrls } from '../config/own-urls.ts';
-import { assumedQuota } from '../download/transfer-limit.ts';
 import { openSource, type SourceAccess } from '../learner/membership/source-access.ts';
 import { checkInbound } from '../learner/preflight/inbound.ts';
 import { raftPreflight } from '../learner/preflight/preflight.ts';
@@ -44,12 +42,13 @@ import { directedConfig, readKnownClusters, virtualFlagPrefix } from './records/
 import { readRecordedClusters, readRecordSummary } from './records/leader-record.ts';
 import { NO_SWITCHOVER, switchoverFile } from './records/switchover-record.ts';
 import { checkForwarding } from './requests/preflight.ts';
+import { checkLimits } from './setup/check-limits.ts';
 import { checkAdoption, describeNetwork } from './setup/preflight.ts';
 import { checkSwitchoverOptions } from './switchover/preflight.ts';
 
 /*
  * The preflight checks of replica mode: those of the host and the source, then the standby's
- * members, certificates, versions and quota. The real members must be able to dial the virtual
+ * members, certificates, versions and limits. The real members must be able to dial the virtual
  * ones.
  */
 
@@ -159,10 +158,13 @@ async function* checkStandby(
       signal.throwIfAborted();
       const releases = await checkVersions(config, source, http, standby, voters);
       signal.throwIfAborted();
-      const quota = await checkQuota(source, standby, voters);
+      const limits = await orAborted(
+        checkLimits(options, source, voters, { members: standby.real, http, peerTls: tls }),
+        signal,
+      );
       const forwarding = checkForwarding(config.forwardWrites, voters, standby.real);
       const switchover = await checkSwitchover(options, voters.length, flagPrefix);
-      return [releases, quota, forwarding, switchover];
+      return [releases, ...limits, forwarding, switchover];
     });
     const own = standby.virtual.filter(
       member => !config.ha || isOwn(member, standbyAdvertiseUrls(config)),
@@ -258,28 +260,4 @@ async function checkVersions(
   if (mayDiffer(sourceVersions, standbyVersions))
     return warning(check, 'STANDBY_RELEASE_DIFFERS', text);
   return ok(check, text);
-}
-
-/**
- * Compares the standby's quota with the source's. A member that exceeds its quota keeps
- * replicating, but rejects writes after a promotion.
- */
-async function checkQuota(
-  { sizes }: SourceAccess,
-  { real }: StandbyCluster,
-  members: readonly Member[],
-): Promise<Finding> {
-  const check = 'standby quota';
-  const [sourceSizes, standbySizes] = [await sizes.read(members), await sizes.read(real)];
-  const [first] = standbySizes;
-  if (sourceSizes.length === 0 || first === undefined) {
-    return unknown(
-      check,
-      "could not read the standby's quota, which needs a leader and the source's CA; give its members the same --quota-backend-bytes as the source",
-    );
-  }
-  const needed = Math.max(...sourceSizes.map(assumedQuota));
-  const smallest = Math.min(...standbySizes.map(assumedQuota));
-  const text = `${formatBytes(smallest)} at the standby, ${formatBytes(needed)} at the source`;
-  return smallest < needed ? warning(check, 'STANDBY_SPACE', text) : ok(check, text);
 }

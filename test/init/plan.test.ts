@@ -247,3 +247,10 @@ test('the firewall rules name real addresses, and a watch needs no inbound one',
     'from this host to the destination at 10.1.0.1:2379',
   ]);
 });
+
+test('a proxy is given as the reason for a watch, or for mirror mode', () => {
+  const proxy = { members: [{ clientUrls: ['10.0.0.3:2379'], peerUrls: [] }] };
+  const reasonIn = (each: Case) => plan(factsOf(each)).summary[0];
+  expect(reasonIn({ source: proxy })).toMatch(/^A watch .* the source is a proxy/);
+  expect(reasonIn({ source: KUBERNETES, dest: proxy })).toMatch(/^Mirror .* is a proxy/);
+});

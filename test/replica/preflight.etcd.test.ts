@@ -32,7 +32,10 @@ async function preflight({ pairArgs, syncer }: ReplicaPair, ...more: string[]) {
 }
 
 test('preflight reports whether a standby is usable', async () => {
-  const options = { programs, sourceFlags: ['--quota-backend-bytes=4294967296'] };
+  const options = {
+    programs,
+    sourceFlags: ['--quota-backend-bytes=4294967296', '--max-request-bytes=8388608'],
+  };
   await using pair = await ReplicaPair.start(options);
   const all = {
     'standby members': 'ok',
@@ -57,6 +60,9 @@ test('preflight reports whether a standby is usable', async () => {
     'standby quota': 'STANDBY_SPACE',
     'standby reaches us': 'unknown',
   });
+  expect(running.findings.find(({ code }) => code === 'LIMITS_DIFFER')?.text).toBe(
+    '1.5 MiB at the standby, 8.0 MiB at the source',
+  );
   const wrong = await preflight(pair, `--standby-peers=${pair.source.members[0]?.peerUrl}`);
   expect(wrong.states).toMatchObject({ standby: 'STANDBY_MEMBERS' });
   expect(wrong.code).toBe(3);

@@ -1,5 +1,6 @@
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
+import type { EtcdClient } from './etcd-client.ts';
 
 /**
  * Runs `request` up to once per endpoint until it succeeds, for callers that cannot wait for every
@@ -17,4 +18,13 @@ export async function tryEachEndpoint<T>(
       if (remaining <= 0 || !isRetried(toSyncerError(error).code)) throw error;
     }
   }
+}
+
+/**
+ * Moves the client past the endpoints that are down, before a series of requests that are not
+ * retried. Those requests report the error if no endpoint works.
+ */
+export async function findWorkingEndpoint(client: EtcdClient): Promise<void> {
+  if (client.endpoints.length < 2) return;
+  await Promise.allSettled([tryEachEndpoint(client.endpoints, () => client.status())]);
 }

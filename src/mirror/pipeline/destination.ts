@@ -13,9 +13,9 @@ import {
   widenedLimits,
 } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { maxRequestBytes, maxTxnOps } from '../../etcd/client/request-limits.ts';
 import { readSavedUsers } from '../failback/carried-auth.ts';
 import { newWriterName } from '../guards/roll-call.ts';
-import { maxRequestBytes, maxTxnOps } from '../preflight/limits.ts';
 import { AuthWriter } from '../writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
 import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';

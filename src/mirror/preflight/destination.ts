@@ -18,9 +18,11 @@ import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { hasAuth } from '../../etcd/client/has-auth.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
+import { type Limit, maxRequestBytes, maxTxnOps } from '../../etcd/client/request-limits.ts';
 import { faultIn, statusIfAllowed } from '../guards/destination-health.ts';
 import { isFailback } from '../guards/refuse-reversed.ts';
 import { compareRevisions, readRevisions } from '../guards/revisions.ts';
@@ -28,7 +30,6 @@ import { mayCompact } from '../writer/may-compact.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
 import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
-import { type Limit, maxRequestBytes, maxTxnOps } from './limits.ts';
 
 /**
  * Key suffix for the permission check. It is never written, because the transaction's condition is
@@ -190,8 +191,10 @@ export async function checkRequestLimits(
   if (bytes === undefined) return [ops, unmeasured('destination')];
   const sourceLimit = source && (await maxRequestBytes(source));
   const finding = bytesFinding(config, bytes, sourceLimit);
-  const isIncomplete = source !== undefined && sourceLimit === undefined && finding.state === 'ok';
-  return [ops, isIncomplete ? unmeasured('source') : finding];
+  if (source === undefined || finding.state !== 'ok') return [ops, finding];
+  if (sourceLimit === undefined) return [ops, unmeasured('source')];
+  const viaProxy = `${finding.text} through its proxy, but its members may accept more`;
+  return [ops, (await isGrpcProxy(source)) ? unknown(BYTES_CHECK, viaProxy) : finding];
 }
 
 const BYTES_CHECK = 'limit of bytes';

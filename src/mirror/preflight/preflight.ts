@@ -6,6 +6,7 @@ import { tlsFilesOf } from '../../config/load.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
+import { findWorkingEndpoint, tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
 import { hostPreflight } from '../../preflight/host.ts';
 import { checkMembers } from '../../preflight/members.ts';
@@ -52,6 +53,7 @@ export async function* mirrorPreflight(
   // Closing the clients fails the requests in flight immediately.
   signal.addEventListener('abort', close);
   try {
+    if (source !== undefined && identity !== undefined) await findWorkingEndpoint(source);
     // Skipped in `run`, which checks the prefixes against its local copy of the source instead.
     if (options.isStandalone && identity !== undefined && config.source !== 'zookeeper') {
       yield* await collectFindings('prefixes', () =>
@@ -92,6 +94,7 @@ async function* checkDestination(
     yield unknown('destination', 'remaining checks skipped: the destination is unreachable');
     return;
   }
+  await findWorkingEndpoint(destination);
   yield* await collectFindings('destination certificates', () =>
     checkServerCertificates('destination', serversOfDestination(config)),
   );
@@ -126,9 +129,9 @@ async function* checkDestination(
 }
 
 /** Requests the version over gRPC. Returns undefined if that fails too. */
-async function versionByGrpc(destination: EtcdClient): Promise<string | undefined> {
+async function versionByGrpc(client: EtcdClient): Promise<string | undefined> {
   try {
-    return (await destination.status()).version;
+    return (await tryEachEndpoint(client.endpoints, () => client.status())).version;
   } catch {
     return undefined;
   }

@@ -33,7 +33,7 @@ export interface ClientPort {
    * Creates a client with the source's credentials, so it has root access if those do. The caller
    * must close it.
    */
-  readonly connect: () => EtcdClient;
+  readonly connect: (options?: { readonly isAnonymous: boolean }) => EtcdClient;
 }
 
 /**
@@ -118,7 +118,7 @@ export class ClientPorts implements Disposable {
       metrics,
       get: (path, signal) => openStream(url, { path, tls, signal }).catch(fail),
       json: (path, signal) => call(url, { path, tls, signal }).catch(fail),
-      connect: () => this.#connect(url, tls),
+      connect: options => this.#connect(url, tls, options?.isAnonymous),
     };
   }
 
@@ -129,13 +129,13 @@ export class ClientPorts implements Disposable {
     return new SyncerError(code, cause.message, cause.details, { cause });
   }
 
-  #connect(url: string, tls: TlsSource): EtcdClient {
+  #connect(url: string, tls: TlsSource, isAnonymous = false): EtcdClient {
     const { config, environment } = this.#context;
     // Do not send a password in clear text if TLS protects it at the source.
     const isDowngrade = !isSecure(url) && config.sourceEndpoints.some(isSecure);
     const anonymous = { user: undefined, password: undefined };
     const side = config.sourceUser === undefined ? 'dest' : 'source';
-    const login = isDowngrade ? anonymous : loadLogin(side, config, environment);
+    const login = isAnonymous || isDowngrade ? anonymous : loadLogin(side, config, environment);
     const otherLogin = otherLoginOf(config, environment);
     return new EtcdClient({ endpoints: [url], tls, sharesTls: true, ...login, otherLogin });
   }

@@ -31,7 +31,8 @@ export const identifyByClientUrls: IdentifySource = async context => {
   const client = await openSourceClient(context);
   try {
     const [range] = rangesOf(config);
-    const { clusterId } = await readHeader(client, range?.start || FROM_KEY);
+    const read = () => readHeader(client, range?.start || FROM_KEY);
+    const { clusterId } = await tryEachEndpoint(client.endpoints, read);
     return { clusterId, memberIds: await memberIdsOf(client) };
   } finally {
     client.close();

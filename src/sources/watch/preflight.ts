@@ -16,6 +16,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
+import { findWorkingEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
 import { checkV2Keys } from '../../preflight/members.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
@@ -39,6 +40,7 @@ export async function* watchPreflight(
   if (identity === undefined || signal.aborted) return undefined;
   const client = await openSourceClient(options);
   try {
+    await findWorkingEndpoint(client);
     yield* await collectFindings('source keys', () => checkKeyAccess(options, client));
     yield* await collectFindings('source leases', () => checkLeaseAccess(client));
     yield* await collectFindings('source users', () => checkUserAccess(client));

@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import type { DestinationConfig } from '../../../src/config/options/destination.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { maxRequestBytes } from '../../../src/etcd/client/request-limits.ts';
 import { checkRequestLimits } from '../../../src/mirror/preflight/destination.ts';
-import { maxRequestBytes } from '../../../src/mirror/preflight/limits.ts';
 
 const MIB = 1024 * 1024;
 

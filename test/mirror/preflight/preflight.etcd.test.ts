@@ -6,10 +6,10 @@ import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { checkVariables } from '../../../src/config/warnings.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { maxRequestBytes, maxTxnOps } from '../../../src/etcd/client/request-limits.ts';
 import { checkPatchLevel } from '../../../src/etcd/client/supported-releases.ts';
 import { checkPeerPort } from '../../../src/learner/preflight/certificate.ts';
 import { checkDestinationContents } from '../../../src/mirror/preflight/destination.ts';
-import { maxRequestBytes, maxTxnOps } from '../../../src/mirror/preflight/limits.ts';
 import { checkRemoteAdmin } from '../../../src/preflight/host.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
@@ -343,6 +343,24 @@ test('notes that the watch source does not compact the destination, and still pa
   const { code, states } = await preflight(pair, '--source=watch');
   expect([code, states.compaction]).toEqual([0, 'notice']);
 });
+
+test.each(['--join', '--source=watch'])(
+  'a first endpoint that is down fails no check, with %s',
+  async flag => {
+    await using pair = await Pair.start(both);
+    const down = `http://127.0.0.1:${await freePort()}`;
+    const { code, states } = await preflight(
+      pair,
+      `--source-endpoints=${down},${pair.source.endpoints}`,
+      `--dest-endpoints=${down},${pair.destination.endpoints}`,
+      '--prefix=/a/',
+      flag,
+    );
+    expect(code, JSON.stringify(states)).toBe(0);
+    pair.syncer.start([`--source-endpoints=${down},${pair.source.endpoints}`, flag]);
+    await pair.syncer.caughtUp();
+  },
+);
 
 describe('probing request limits', () => {
   test.each(releases)('finds the limits of etcd $version', async programs => {

@@ -225,10 +225,14 @@ export const DESTINATION_ERRORS = {
   },
   LIMITS_DIFFER: {
     what: 'The source accepts larger requests than the destination.',
-    why: "The destination's --max-request-bytes is lower than the source's. A value whose size falls between the two would stop replication (DEST_TOO_LARGE).",
+    why: "The destination's --max-request-bytes is lower than the source's. A value whose size falls between the two would stop replication in mirror mode (DEST_TOO_LARGE). In replica mode, it is replicated, but clients could not write it after a promotion.",
     action:
       "(1) Take the --max-request-bytes of the source's members (1572864 by default), and add 4096. (2) Restart the destination's members one at a time with --max-request-bytes set to that sum. (3) Restart etcd-syncer with its own --max-request-bytes set to the same sum.",
+    actionIn: {
+      replica:
+        "Restart the standby's members one at a time with the --max-request-bytes of the source's.",
+    },
     effect: 'reported',
-    appliesTo: APPLIES.etcdMirror,
+    appliesTo: APPLIES.etcdSource,
   },
 } as const satisfies ErrorSection;

@@ -1,6 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isDeadlineExceeded } from '../../etcd/client/grpc-errors.ts';
+import type { EtcdClient } from './etcd-client.ts';
+import { isDeadlineExceeded } from './grpc-errors.ts';
 
 /** Bytes that gRPC allows on top of --max-request-bytes (etcd api/v3rpc/grpc.go grpcOverheadBytes). */
 const OVERHEAD_BYTES = 512 * 1024;
