@@ -69,6 +69,9 @@ async function carryOut(
   const signal = interruptSignal('the command was interrupted: repeat it to continue the failback');
   const { commonRevision } = flags;
   const service = await readService();
+  // This command has its own connections, and could take the third cluster for one of the pair.
+  if (service?.config_error !== undefined)
+    throw new SyncerError('CONFIG_INVALID', `${service.config_error}, and restart etcd-syncer`);
   const plan = await planFailback(pair, { preflight, commonRevision, signal });
   signal.throwIfAborted();
   const output = flags.json === true ? process.stderr : process.stdout;

@@ -3,7 +3,7 @@ import { type TlsErrorHandler, TlsSource } from '../base/tls/tls.ts';
 import { ResponseCompression } from '../etcd/client/compression.ts';
 import type { EtcdClientOptions } from '../etcd/client/connection.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
-import type { Context } from './context.ts';
+import { type Context, usableEndpoints } from './context.ts';
 import { loadLogin, otherLoginOf, tlsFilesOf } from './load.ts';
 
 /** The pause after a rejected login, since each attempt costs the source a bcrypt hash. */
@@ -17,12 +17,12 @@ export async function openSourceClient(
   context: Context,
   options: SourceClientOptions = {},
 ): Promise<EtcdClient> {
-  const { config, environment, logger } = context;
+  const { config, environment, logger, foreignEndpoints } = context;
   const login = loadLogin('source', config, environment);
   return new EtcdClient({
     // In replica mode, the configured endpoints follow the members.
     get endpoints() {
-      return options.endpoints ?? config.sourceEndpoints;
+      return options.endpoints ?? usableEndpoints('source', { config, foreignEndpoints });
     },
     tls: await TlsSource.open(tlsFilesOf('source', config), logger, options.onTlsError),
     ...login,
@@ -39,13 +39,13 @@ export async function openSourceClient(
 
 /** True as soon as a member responds at one of --source-endpoints, which are all asked at once. */
 export async function isEtcdReachable(context: Context): Promise<boolean> {
-  const { config, logger } = context;
+  const { logger } = context;
   const ask = async (endpoint: string): Promise<void> => {
     using client = await openSourceClient(context, { endpoints: [endpoint] });
     await client.memberList();
   };
   try {
-    await Promise.any(config.sourceEndpoints.map(ask));
+    await Promise.any(usableEndpoints('source', context).map(ask));
     return true;
   } catch (failures) {
     for (const error of (failures as AggregateError).errors) {

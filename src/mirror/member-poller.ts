@@ -2,7 +2,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { repeat } from '../base/util/pause.ts';
-import type { Context } from '../config/context.ts';
+import { type Context, usableEndpoints } from '../config/context.ts';
 import { openDestinationClient } from '../config/destination-client.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import { urlOf } from '../etcd/client/endpoints.ts';
@@ -47,8 +47,10 @@ export class MemberPoller {
   }
 
   get lists(): MemberLists {
-    const { sourceEndpoints, destEndpoints } = this.#context.config;
-    return { source: this.#listAt(sourceEndpoints), destination: this.#listAt(destEndpoints) };
+    return {
+      source: this.#listAt(usableEndpoints('source', this.#context)),
+      destination: this.#listAt(usableEndpoints('dest', this.#context)),
+    };
   }
 
   start(): AsyncDisposable {

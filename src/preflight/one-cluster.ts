@@ -10,6 +10,6 @@ export async function checkOneCluster(
   side: Side,
   options: SourcePreflightOptions,
 ): Promise<readonly Finding[]> {
-  const { mismatch } = await compareEndpoints(side, options, options.signal);
+  const mismatch = await compareEndpoints(side, options, options.signal);
   return mismatch === undefined ? [] : [failed(CHECKS[side], 'CONFIG_INVALID', mismatch)];
 }

@@ -72,16 +72,27 @@ export class Server<M extends Mode = Mode> {
             errors,
           })
         : undefined;
-    this.#context = { config, environment, logger, errors, metrics, history, promotions, signal };
+    const status = (): Status => this.status();
+    const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
+    this.#endpoints = new EndpointWatch(currentConfig, status);
+    this.#context = {
+      config,
+      environment,
+      logger,
+      foreignEndpoints: this.#endpoints.foreign,
+      errors,
+      metrics,
+      history,
+      promotions,
+      signal,
+    };
     this.mode = createMode(this.#context);
     this.#forwarder = new Forwarder(this.#context, this.mode);
 
-    const status = (): Status => this.status();
     exportMetrics(metrics, status);
     metrics.collect(() => this.mode.collectMetrics());
     this.#recorder = new Recorder(status, () => this.mode.traffic, logger);
     const members = (): readonly string[] => status().source.peers.map(({ url }) => url);
-    const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
     this.#certificates = new CertificateWatch({ config: currentConfig, members, metrics, logger });
     const probes = async () => [
       ...etcdProbes(await currentConfig(), members(), logger),
@@ -90,7 +101,6 @@ export class Server<M extends Mode = Mode> {
     this.#blackHoles = new BlackHoleWatch({ status, probes, errors, logger });
     this.#workspace = new WorkspaceWatch(config.dataDir.path);
     this.#caughtUp = new CaughtUpTime(currentConfig);
-    this.#endpoints = new EndpointWatch(currentConfig);
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions),

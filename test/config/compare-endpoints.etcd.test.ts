@@ -20,7 +20,7 @@ test('names the option that holds a mixed list, also when the roles are reversed
     ['source', reverseConfig(configured)],
   ] as const;
   for (const [side, config] of directions) {
-    const { mismatch } = await compareEndpoints(side, { config, environment: {}, logger }, signal);
+    const mismatch = await compareEndpoints(side, { config, environment: {}, logger }, signal);
     expect(mismatch).toContain('remove the wrong one from --dest-endpoints');
   }
 });

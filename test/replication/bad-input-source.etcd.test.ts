@@ -9,6 +9,7 @@ import { Load, PAUSE_MS } from '../kit/load.ts';
 import { longTest } from '../kit/long.ts';
 import { Pair } from '../kit/pair.ts';
 import { freePort } from '../kit/ports.ts';
+import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
 import {
@@ -344,4 +345,39 @@ longTest("another cluster's URL is also found if it was down at the start", asyn
   for (const member of other.members) member.start();
   await syncer.until(({ verdict }) => verdict?.code === 'CONFIG_INVALID');
   expect((await syncer.status()).config_error).toContain('from --dest-endpoints');
+});
+
+test("an outage does not lead replication to another cluster's URL", async () => {
+  await using pair = await Pair.start(both);
+  await using other = await EtcdCluster.start({ programs: release });
+  const { source, destination, syncer } = pair;
+  syncer.start([`--dest-endpoints=${[...destination.endpoints, ...other.endpoints]}`]);
+  await syncer.caughtUp();
+  await syncer.until(({ member_lists }) => member_lists?.destination.endpoints.length === 1);
+  await destination.members[0]?.stop('SIGKILL');
+  await source.etcdctl(['lease', 'grant', '600']);
+  await source.etcdctl(['put', 'during', 'the outage']);
+  await syncer.until(({ destination }) => destination.retries > 2);
+  destination.members[0]?.start();
+  await destination.ready();
+  expect(await pair.settledDifferences()).toEqual([]);
+  expect(await other.etcdctl(['lease', 'list'])).toContain('found 0');
+});
+
+test("another cluster's URL is not shown as the primary, though it is listed first", async () => {
+  await using pair = await Pair.start(both);
+  await using other = await EtcdCluster.start({ programs: release });
+  const { source, syncer } = pair;
+  await other.members[0]?.stop('SIGKILL');
+  syncer.start([`--source-endpoints=${[...other.endpoints, ...source.endpoints]}`]);
+  await syncer.until(({ verdict }) => verdict?.state === 'good');
+  await source.members[0]?.stop('SIGKILL');
+  other.members[0]?.start();
+  await syncer.until(({ config_error }) => config_error !== undefined);
+  const { overview, member_lists } = await syncer.status();
+  expect(member_lists?.source.endpoints).toEqual(source.endpoints);
+  expect(other.endpoints[0]).not.toContain(overview?.primary.text);
+  await using failback = new Program(['failback', '--dry-run', `--data-dir=${syncer.dataDir}`]);
+  expect(await failback.exited()).toBe(2);
+  expect(failback.stderr).toContain(`remove ${other.endpoints} from --source-endpoints`);
 });
