@@ -27,7 +27,6 @@ import { promotionText, standbyOnlyText, statusToReport } from './promote-report
 import type { StandbyOnlyFlags } from './promote-standby-only.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { isMirror, readService } from './running-service.ts';
-import { inMirrorDirection } from './stored-direction.ts';
 import { givenOptions, openTarget, verifyTarget } from './target.ts';
 
 /*
@@ -236,10 +235,8 @@ async function promote(
       : fenceAndPromote(method, requestOf(flags), fence);
   // The methods that work in this process are imported on demand, since they are slow to load.
   if (flags.standbyOnly) {
-    const { fromStandby } = await import('./promote-standby-only.ts');
-    const { towardsStandby } = await import('../mirror/promote/standby-only/find-standby.ts');
-    const stored = contextOf(await inMirrorDirection(config), logger);
-    const current = contextOf(await towardsStandby(stored), logger);
+    const { fromStandby, findStandby } = await import('./promote-standby-only.ts');
+    const current = contextOf(await findStandby(context, flags), logger);
     return { status: await run(fromStandby(current, flags, signal)) };
   }
   using running = await openTarget(config, given, logger);

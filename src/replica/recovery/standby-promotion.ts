@@ -37,6 +37,8 @@ import { takeLead } from './take-lead.ts';
 /** The limit for --bump-revision. The members need minutes to skip this many. */
 const MAX_BUMP = 10_000_000;
 const WRITE_BATCH_BYTES = 32 * 1024;
+const IF_REVERSED =
+  'If a switchover or failback has made the other cluster the standby, name that one with --standby-peers';
 const FINISHED_OTHER =
   'an earlier run did most of this promotion, and its warnings are not known here: if in doubt, restart all clients that cache revisions';
 
@@ -123,7 +125,9 @@ export class ReplicaStandbyPromotion {
       this.#step = 'done';
     } catch (thrown) {
       const { code, message } = toOperationError(thrown);
-      const hindrances = [{ code, text: message }];
+      const isDown = code === 'PEER_UNREACHABLE' || code === 'STANDBY_UNREACHABLE';
+      const mayBeReversed = isDown && this.#survey === undefined;
+      const hindrances = [{ code, text: mayBeReversed ? `${message}. ${IF_REVERSED}` : message }];
       this.#outcome = { ready: false, hindrances, error: { code, message } };
       if (this.#mark === undefined) {
         this.#step = 'refused';

@@ -150,13 +150,11 @@ export const uninstall: Step = async (pair, results) => {
 
 /** The last resort, with the source lost and the service stopped. It needs a temporary folder. */
 export const standbyOnly: Step = async (pair, results) => {
-  const { mode, release, primary, standby } = pair;
+  const { release, primary, standby } = pair;
   const before = await primary.keys();
   await stopService(pair);
   await primary.lose();
   const flags = ['--accept-loss', '--standby-only', '--yes', '--json'];
-  // After a failback, replica mode needs the options of the current direction.
-  if (mode === 'replica') flags.push(`--dest-endpoints=${standby.memberUrls}`);
   const report: PromotionStatus = JSON.parse(await release.exec(PODS[0], 'promote', ...flags));
   const warnings = report.warnings.map(({ text }) => text);
   results.none(

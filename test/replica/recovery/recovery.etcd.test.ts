@@ -10,7 +10,7 @@ import type { EtcdMember } from '../../kit/cluster.ts';
 import { membersListedBy } from '../../kit/peer-port.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
-import { beginSwitchover, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
+import { beginSwitchover, switchOver, untilAllEqual, untilOutcome } from '../../kit/switchover.ts';
 import type { Syncer } from '../../kit/syncer.ts';
 import { IS_NIGHTLY } from '../../kit/tiers.ts';
 import { until } from '../../kit/until.ts';
@@ -189,3 +189,20 @@ test.each(IS_NIGHTLY ? (['3.5', '3.6', '3.7'] as const) : (['3.5'] as const))(
     expect(await failBack(pair, syncer)).toEqual(['lost']);
   },
 );
+
+test("after a switchover, the service's own options lead to the current standby", async () => {
+  await using pair = await startSwitchable({ programs });
+  const [primary, standby] = [pair.members[0], pair.source.members[0]];
+  await switchOver(pair);
+  const revision = await put(pair, 'last', primary);
+  await pair.ctl(['get', 'last'], standby);
+  await Promise.all([pair.syncer.kill(), primary?.stop('SIGKILL')]);
+  const flags = ['--accept-loss', '--standby-only', FEW_REVISIONS];
+  const report = await succeed('promote', ...flags, `--data-dir=${pair.syncer.dataDir}`);
+  expect(report).toMatchObject({
+    revision,
+    destination: standby?.peerUrl,
+    warnings: expect.not.arrayContaining([{ text: expect.stringContaining('watches') }]),
+  });
+  expect(await put(pair, 'next', standby)).toBeGreaterThan(revision + 1_000);
+});
