@@ -19,7 +19,7 @@ export function recordedLog(context: Context, storage: Storage, clusterId: bigin
     using client = await openSourceClient(context, { clusterId });
     const { dbSize } = await tryEachEndpoint(config.sourceEndpoints, () => client.status());
     if (toNumber(dbSize) > maxBytes) {
-      const text = `the source's database has ${formatBytes(toNumber(dbSize))}, but --log-max-size and the free disk space allow for ${formatBytes(maxBytes)}`;
+      const text = `the source's database has ${formatBytes(toNumber(dbSize))}, but --log-max-size and the free disk space allow for ${formatBytes(Math.max(0, maxBytes))}`;
       throw new Error(text);
     }
     const sizes = await DatabaseSizes.open(context);

@@ -85,6 +85,7 @@ function checkSource(status: Status): ReturnType<Check> {
   const stale = status.dns?.find(({ addresses }) => addresses.length > 0);
   if (!isConnected(status) && (status.phase === 'starting' || status.phase === 'seating'))
     return [unmet('etcd-syncer has not connected to the source yet')];
+  if (status.phase === 'stopped') return [unmet('etcd-syncer is not reading from the source')];
   if (!isConnected(status) || isSilent(status)) return [unmet('the source is not responding')];
   // A connection that is reopened again and again is never silent for long.
   const limit = STALE_SECONDS + Math.min(heartbeat_seconds, STALE_SECONDS);

@@ -31,13 +31,12 @@ export function overviewOf(status: Status, nowMs: number): Overview {
   const situation = situationOf(status);
   const clusters = describeClusters(status, situation);
   const { source, destination } = clusters;
-  const names = { source: source.name, destination: destination.name };
   const reword = (text: string): string =>
     withMemberNames(inRoles(text, source), status.member_lists);
   const data = describeData(status, situation, nowMs);
   const failover = assessFailover(status, situation, destination);
   return {
-    primary: findPrimary(status, situation, names, nowMs),
+    primary: findPrimary(status, situation, clusters, nowMs),
     standby_data: { ...data, detail: reword(data.detail) },
     failover: { ...failover, detail: reword(failover.detail) },
     ...clusters,
@@ -80,10 +79,10 @@ function describeActivity(status: Status): string {
 function findPrimary(
   status: Status,
   situation: Situation,
-  names: Readonly<Record<ClusterSide, string>>,
+  clusters: Readonly<Record<ClusterSide, ClusterOverview>>,
   nowMs: number,
 ): Overview['primary'] {
-  const { source, destination } = names;
+  const [source, destination] = [clusters.source.name, clusters.destination.name];
   switch (situation) {
     case 'unconnected': {
       const detail = `This instance replicates from ${source}, but has not confirmed that role since it started.`;
@@ -104,7 +103,13 @@ function findPrimary(
         ...describePromoted(status, source, nowMs),
       };
     default: {
-      const isLost = situation !== 'passive' && hasLostSource(status);
+      // While replication has stopped, only the polls of the members notice an outage.
+      const { members } = clusters.source;
+      const isDown =
+        status.phase === 'stopped' &&
+        members.length > 0 &&
+        members.every(({ state }) => state === 'down');
+      const isLost = isDown || (situation !== 'passive' && hasLostSource(status));
       const isReversed = status.direction?.reversed ?? status.switchover?.reversed;
       const detail = sentences(
         isLost

@@ -180,7 +180,8 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
     return { kind: 'database', state: 'warning', text: SEEDING, detail, side: 'destination' };
   }
   if (phase !== 'replicating' && phase !== 'stalled') {
-    return { kind: phase, state: 'warning', text: PHASE_TEXT[phase], detail: '', side: 'source' };
+    const text = PHASE_TEXT[phase === 'catching-up' && !isConnected(status) ? 'seating' : phase];
+    return { kind: phase, state: 'warning', text, detail: '', side: 'source' };
   }
   if (lag.seconds > LAG_WARNING_SECONDS) {
     return {
@@ -264,10 +265,22 @@ function findFault(status: Status): Fault | undefined {
   return { kind: 'stalled', ...stall, text: describeStall(stall), action };
 }
 
-/** The destination is not written to, so only what reaches the local log counts. */
+/** The destination is not written to, so only the polls of its members notice an outage. */
 function rehearsalFault(status: Status): Fault | undefined {
-  if (!status.log_full) return sourceFault(status);
+  if (!status.log_full) return sourceFault(status) ?? quorumFault(status);
   return logFullFault('A rehearsal holds replication back', configurationIn(status));
+}
+
+function quorumFault({ member_lists }: Status): Fault | undefined {
+  const voters = member_lists?.destination.members.filter(({ is_learner }) => !is_learner) ?? [];
+  const down = voters.filter(({ responds }) => responds === false);
+  if (down.length === 0 || 2 * down.length < voters.length) return undefined;
+  return {
+    kind: 'no quorum',
+    side: 'destination',
+    text: "Too few of the standby's members respond: a failover would not work",
+    action: 'Check the destination: `etcdctl --endpoints=DESTINATION endpoint status --cluster`.',
+  };
 }
 
 function differenceFault({ replica }: Status): Fault | undefined {
@@ -383,7 +396,10 @@ function needsSnapshot({ state }: { readonly state: string }): boolean {
 
 /** A process that still serves its status in this phase has an error at the source, or a full disk. */
 function assessStopped({ last_errors }: Status): Assessment {
-  const isHere = canAffect(last_errors.at(-1)?.code ?? 'SOURCE_UNREACHABLE', 'here');
+  const cause = last_errors.findLast(
+    ({ code }) => canAffect(code, 'here') || canAffect(code, 'source'),
+  );
+  const isHere = cause !== undefined && canAffect(cause.code, 'here');
   const side = isHere ? 'here' : 'source';
   return { kind: 'stopped', side, state: 'bad', text: 'Replication has stopped', detail: '' };
 }

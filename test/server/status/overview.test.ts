@@ -1,10 +1,16 @@
 import { describe, expect, test } from 'vitest';
 import type { Status } from '../../../src/server/status/status.ts';
 import { formatStatus } from '../../../src/server/status/status-text.ts';
+import { VerdictTracker } from '../../../src/server/status/verdict.ts';
 import { RECORDED_STATES, type RecordedState, recorded } from './recorded-states.ts';
 
 const [EAST, WEST] = ['east-0, east-1, east-2', 'west-0, west-1, west-2'];
 type Change = (status: Status) => Partial<Status>;
+
+function withMembersDown({ member_lists }: Status, side: 'source' | 'destination') {
+  const members = member_lists![side].members.map(member => ({ ...member, responds: false }));
+  return { member_lists: { ...member_lists!, [side]: { ...member_lists![side], members } } };
+}
 
 describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
   const statusIn = (state: RecordedState, change?: Change) => recorded(mode, state, change).status;
@@ -32,6 +38,27 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
       standby_data: { state: 'warning' },
       failover: { answer: 'no' },
     });
+  });
+
+  test('a standby that is lost during a rehearsal makes the verdict bad', () => {
+    const { status, now } = recorded(mode, 'rehearsing', each =>
+      withMembersDown(each, 'destination'),
+    );
+    const tracker = new VerdictTracker();
+    tracker.verdictOf(status, now - 5_000);
+    expect(tracker.verdictOf(status, now)).toMatchObject({ state: 'bad', side: 'destination' });
+  });
+
+  test('a pause names its cause although the history failed later, and notices a lost primary', () => {
+    const { status, now } = recorded(mode, 'healthy', each => ({
+      ...withMembersDown(each, 'source'),
+      phase: 'stopped',
+      source: { ...each.source, cluster_id: '0', peers: [] },
+    }));
+    const at = new Date(now).toISOString();
+    const last_errors = ['LOG_WRITE', 'HISTORY_SHORTENED'].map(code => ({ at, code, message: '' }));
+    expect(new VerdictTracker().verdictOf({ ...status, last_errors }, now).code).toBe('LOG_WRITE');
+    expect(status.overview?.primary).toMatchObject({ text: EAST, state: 'bad' });
   });
 
   test('a lagging standby is not called up to date', () => {
