@@ -1,19 +1,15 @@
 import { existsSync } from 'node:fs';
 import { errorText, isDiskFull, type SyncerError } from '../base/errors/errors.ts';
 import { backoffMs } from '../base/util/backoff.ts';
-import { freeBytes } from '../base/util/files.ts';
-import { pause, withTimeout } from '../base/util/pause.ts';
+import { withTimeout } from '../base/util/pause.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import type { ModeContext } from '../server/mode.ts';
+import { SpaceWait } from '../storage/data-dir/space-wait.ts';
 import { State } from '../storage/state/state.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
 
 /** Exponential back-off between attempts, similar to a supervisor's. */
 const BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
-
-const SPACE_POLL_MS = 1_000;
-/** Enough to open the log and the state, and to trim the log once its entries are written. */
-const MIN_FREE_BYTES = 16 * 1024 ** 2;
 
 /**
  * Keeps leased keys at the destination from expiring after an error has stopped replication. Their
@@ -27,6 +23,7 @@ const MIN_FREE_BYTES = 16 * 1024 ** 2;
 export class Pause {
   readonly #context: ModeContext;
   readonly #isPromotionWaiting: () => boolean;
+  readonly #space = new SpaceWait();
   #failures = 0;
   #resumedMs = 0;
 
@@ -52,14 +49,8 @@ export class Pause {
     const ended = new AbortController();
     const hold = await this.#readLeases();
     const holding = hold?.keepUntil(AbortSignal.any([signal, ended.signal]));
-    // Space that is used up again at once must not make the source resend its data over and over.
-    const dueMs = performance.now() + this.#nextDelayMs() - BACKOFF.firstMs;
-    const mayResume = async (): Promise<boolean> =>
-      performance.now() >= dueMs && (await freeBytes(config.dataDir.path)) >= MIN_FREE_BYTES;
     try {
-      do {
-        await pause(SPACE_POLL_MS, signal);
-      } while (!(this.#isPromotionWaiting() || (await mayResume())));
+      await this.#space.wait(config.dataDir.path, signal, this.#isPromotionWaiting);
     } finally {
       ended.abort();
       await holding;

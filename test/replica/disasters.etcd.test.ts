@@ -188,13 +188,11 @@ test('recovers from a full disk, at start-up and during replication', {
   const filler = `${disk.dataDir}.others`;
   disk.resize(100);
   expect(() => writeFileSync(filler, Buffer.alloc(100 * 1024 ** 2))).toThrow('ENOSPC');
-  // It pauses if it notices in time, and otherwise exits.
-  while (!/nearly full|LOG_WRITE/.test(syncer.output))
+  // It limits the log if it notices in time, and otherwise a write fails.
+  while (!/nearly full|ENOSPC/.test(syncer.output))
     await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
-  if (syncer.output.includes('LOG_WRITE')) expect(await syncer.exited()).toBe(3);
-  else await syncer.kill();
+  await syncer.until(({ verdict }) => verdict?.state === 'bad' && verdict.code !== undefined);
   rmSync(filler);
-  syncer.start();
   await syncer.caughtUp();
   await pair.untilEqual();
   expect(syncer.output.split('seeding the standby from a snapshot')).toHaveLength(2);

@@ -243,11 +243,12 @@ describe('running out of space', () => {
     // afterwards.
     disk.resize(1);
     syncer.start();
-    expect(await syncer.exited(), syncer.output.slice(-2_000)).toBe(3);
-    // On a busy machine the removal may come even before that append.
-    expect(syncer.output).toMatch(/ENOSPC|has removed itself/);
     const isGone = async () => !(await source.etcdctl(['member', 'list'])).includes(syncer.peerUrl);
     await until(isGone, 'the queried member to apply the removal');
+    // If the disk filled before the removal, the process is waiting for space.
+    disk.resize(128);
+    expect(await syncer.exited(), syncer.output.slice(-2_000)).toBe(3);
+    expect(syncer.output).toContain('has removed itself');
   });
 
   test('reaching --log-max-size reports LOG_FULL, does not slow the source, and clears when the destination is back', async () => {

@@ -1,15 +1,17 @@
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { isDiskFull, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { Condition } from '../../base/util/condition.ts';
-import { untilAborted } from '../../base/util/pause.ts';
+import { repeat, untilAborted } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
+import { SpaceWait } from '../../storage/data-dir/space-wait.ts';
 import { runThenClose } from '../../storage/data-dir/storage.ts';
 import {
   alreadyPromoted,
   directionChanged,
+  diskFull,
   findRefusal,
   type OperatorRequest,
 } from '../core/admission.ts';
@@ -52,6 +54,7 @@ import type { WaitingPromotion } from './waiting-promotion.ts';
  * to 5 s for an unresponsive member in each cluster.
  */
 const CONNECT_TIMEOUT_MS = 15_000;
+const RESUME_RETRY_MS = 1_000;
 
 export type Planner<Plan> = (instances: InstanceSurvey) => Promise<Plan>;
 
@@ -82,6 +85,7 @@ export class Controller implements OperationHost {
   readonly #failed = new AbortController();
   /** An operation that is being started. A stop waits for it, so that it can be halted. */
   readonly #starts = new SerialQueue();
+  readonly #space = new SpaceWait();
   #lastStopped: Direction | undefined;
   #planning: OperationName | undefined;
 
@@ -345,11 +349,16 @@ export class Controller implements OperationHost {
 
   async #runDirection(direction: Direction): Promise<void> {
     const { logger, signal } = direction.context;
-    await runThenClose(
-      () => this.#runRoles(direction),
-      () => direction.close(),
-      logger,
-    );
+    try {
+      await runThenClose(
+        () => this.#runRoles(direction),
+        () => direction.close(),
+        logger,
+      );
+    } catch (error) {
+      if (direction.role !== 'paused') throw error;
+      return await this.#waitForSpace(direction, toSyncerError(error));
+    }
     if (signal.aborted || direction.purpose === 'idle') return;
     if (await this.rehearsals.findUnrecorded()) return;
     direction.promoter.refuseWaiting(alreadyPromoted);
@@ -358,18 +367,29 @@ export class Controller implements OperationHost {
     );
   }
 
+  /** Performs the `paused` role, until a new direction replaces this one. */
+  async #waitForSpace({ context, promoter }: Direction, cause: SyncerError): Promise<void> {
+    const { errors, logger, signal } = context;
+    errors.report(cause);
+    logger.warn('the disk is full: replication resumes once it has space');
+    promoter.refuseWaiting(diskFull);
+    await this.#space.wait(this.#context.config.dataDir.path, signal);
+    // The event is ignored while an operation is in progress.
+    await repeat(async () => this.records.notify({ kind: 'space-freed' }), RESUME_RETRY_MS, signal);
+  }
+
   /** Performs one role after another. Returns if the standby is promoted or the direction stopped. */
   async #runRoles(direction: Direction): Promise<void> {
     const { config, signal } = direction.context;
     while (!signal.aborted) {
       const { role } = direction;
-      if (role === 'promoted' || role === 'halted') return;
+      if (role === 'promoted' || role === 'paused' || role === 'halted') return;
       let outcome: Outcome;
       try {
         outcome = await this.#perform(direction, role);
       } catch (error) {
         if (error === signal.reason) return;
-        outcome = { kind: 'failed', error };
+        outcome = { kind: isDiskFull(toSyncerError(error)) ? 'disk-full' : 'failed', error };
         if (toSyncerError(error).code === 'STANDBY_REMOVED') {
           const isPromoted = await isMarkedPromoted(config.dataDir);
           outcome = { kind: 'removed', isPromoted, isStopping: signal.aborted, error };
@@ -377,14 +397,14 @@ export class Controller implements OperationHost {
       }
       if ('isPromoted' in outcome && outcome.isPromoted && (await this.rehearsals.findUnrecorded()))
         outcome = { kind: 'rehearsal-opened' };
-      if (this.#changeRole(direction, outcome) === 'halted' && 'error' in outcome)
-        throw outcome.error;
+      const next = this.#changeRole(direction, outcome);
+      if ((next === 'halted' || next === 'paused') && 'error' in outcome) throw outcome.error;
     }
   }
 
   async #perform(
     direction: Direction,
-    role: Exclude<Role, 'promoted' | 'halted'>,
+    role: Exclude<Role, 'promoted' | 'paused' | 'halted'>,
   ): Promise<Outcome> {
     if (role === 'starting') return await direction.open();
     if (role === 'adopting') return await direction.adopt();
@@ -405,7 +425,7 @@ export class Controller implements OperationHost {
       'role changed',
     );
     direction.role = role;
-    if (role === 'joining' || role === 'passive' || role === 'promoted')
+    if (role === 'joining' || role === 'passive' || role === 'promoted' || role === 'paused')
       direction.opened = undefined;
     return role;
   }

@@ -104,9 +104,8 @@ export class Direction {
 
   /** undefined unless this direction takes part in takeovers. */
   get ha(): HaInstance | undefined {
-    return this.role !== 'promoted' && this.#instance instanceof HaInstance
-      ? this.#instance
-      : undefined;
+    const isIdle = this.role === 'promoted' || this.role === 'paused';
+    return !isIdle && this.#instance instanceof HaInstance ? this.#instance : undefined;
   }
 
   get sessionState(): State['session'] {
@@ -127,6 +126,7 @@ export class Direction {
 
   status(): ModeStatus {
     if (this.protection !== undefined) return this.protection.status;
+    if (this.role === 'paused') return { phase: 'stopped' };
     const ha = this.ha && { ha: this.ha.status };
     if (this.opened !== undefined) {
       const { session, promotable } = this.opened;

@@ -5,7 +5,7 @@ import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { MemberLists } from '../../server/status/member-list.ts';
-import type { State, SwitchoverState } from '../core/role.ts';
+import type { ProcessEvent, State, SwitchoverState } from '../core/role.ts';
 import { ClusterObserver, type ObserverHost } from '../membership/cluster-observer.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { virtualFlagPrefix } from '../records/direction.ts';
@@ -68,8 +68,7 @@ export class RecordWatcher {
     this.#clusters = new ClusterObserver(context, () => store.record, {
       sessionPeers: host.sessionPeers,
       onDetached: () => {
-        if (context.config.managesStandby)
-          void this.#enqueue(() => host.dispatch({ kind: 'standby-detached' }));
+        if (context.config.managesStandby) this.notify({ kind: 'standby-detached' });
       },
     });
     const syncHost: SyncHost = {
@@ -118,6 +117,11 @@ export class RecordWatcher {
       await this.#host.dispatch({ kind: 'started' });
     });
     void repeat(() => this.reviewRollback(), REVIEW_MS, this.#stopped.signal);
+  }
+
+  /** Dispatches an event once the changes before it have been carried out. */
+  notify(event: ProcessEvent): void {
+    void this.#enqueue(() => this.#host.dispatch(event));
   }
 
   /** Takes no more records from other instances. A rollback is reviewed for as long as it may run. */

@@ -55,6 +55,7 @@ function refusePromotion(state: State): SyncerError | undefined {
     return new SyncerError('SWITCHOVER_UNDER_WAY', `cannot promote during a switchover${advice}`);
   }
   if (role === 'promoted') return alreadyPromoted();
+  if (role === 'paused') return diskFull();
   if (role === 'adopting')
     return new SyncerError('PROMOTE_INCONSISTENT', 'the standby is being adopted, and has no data');
   if (state.phase === 'stopping') return new SyncerError('PROMOTE_CALLED_OFF', notRunning(state));
@@ -172,6 +173,12 @@ export function notActive({ name, url }: NamedInstance): SyncerError {
 export function alreadyPromoted(): SyncerError {
   const text = 'the standby has already been promoted and has its own leader';
   return new SyncerError('STANDBY_REMOVED', text);
+}
+
+export function diskFull(): SyncerError {
+  const text =
+    'the disk of --data-dir is full (ENOSPC): free some space and repeat the command. Otherwise, promote at another instance, or run `etcd-syncer promote --accept-loss --standby-only`';
+  return new SyncerError('DATA_DIR', text);
 }
 
 function notRunning({ phase }: State): string {

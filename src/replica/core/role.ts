@@ -42,6 +42,8 @@ export type Role =
   | 'promoted'
   /** Keeping the source's data on disk, while the standby has its own leader for a rehearsal. */
   | 'rehearsing'
+  /** Waiting for space on a full disk, with the storage and the peer ports closed. */
+  | 'paused'
   /** Exiting with an error. */
   | 'halted';
 
@@ -163,7 +165,7 @@ export type Outcome =
       readonly isStopping: boolean;
       readonly error: unknown;
     }
-  | { readonly kind: 'failed'; readonly error: unknown };
+  | { readonly kind: 'failed' | 'disk-full'; readonly error: unknown };
 
 export function firstRole(purpose: Purpose): Role {
   if (purpose === 'rehearse') return 'rehearsing';
@@ -208,6 +210,11 @@ export function nextRole(state: State, role: Role, outcome: Outcome): Role {
       // direction, or has just done so.
       if (state.ha && (state.switchover !== undefined || outcome.isStopping)) return 'promoted';
       return outcome.isPromoted && staysAfterPromotion(state, role) ? 'promoted' : 'halted';
+    case 'disk-full': {
+      // An operation may have lost its last record, and only a new process resumes from the disk.
+      const isStarting = roleOf(state) === 'starting' && state.switchover === undefined;
+      return isSteady(state) || isStarting ? 'paused' : 'halted';
+    }
     case 'failed':
       return 'halted';
   }
@@ -370,7 +377,7 @@ function isRecorded(promotion: PromotionStage): boolean {
 
 /** Something that may change which directions and operations have to run. */
 export type ProcessEvent =
-  | { readonly kind: 'started' | 'stopping' | 'rollback-reviewed' }
+  | { readonly kind: 'started' | 'stopping' | 'rollback-reviewed' | 'space-freed' }
   /** The standby runs without virtual members: it was promoted unnoticed, or created again. */
   | { readonly kind: 'standby-detached' }
   /** No instance is running the unfinished switchover. */
@@ -422,6 +429,8 @@ export function commandsFor(state: State, event: ProcessEvent): readonly Command
       return state.ha ? [] : resumeSwitchover(state);
     case 'standby-detached':
       return isSteady(state) ? [STOP_CURRENT, START] : [];
+    case 'space-freed':
+      return state.phase === 'running' && roleOf(state) === 'paused' ? [STOP_CURRENT, START] : [];
     case 'switchover-abandoned':
       return resumeSwitchover(state);
     case 'record-replaced':

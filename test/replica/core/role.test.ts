@@ -65,6 +65,7 @@ describe('requests', () => {
     [{ session: 'connecting' }, 'active', '', REFUSED, ''],
     [{ directionRole: 'joining', session: 'none' }, 'joining', '', REFUSED, ''],
     [{ directionRole: 'offline' }, 'offline', '', REFUSED, ''],
+    [{ directionRole: 'paused', session: 'none' }, 'paused', 'DATA_DIR', REFUSED, ''],
     [PASSIVE, 'passive', '', REFUSED, ''],
     [
       { ...PASSIVE, otherActive: { name: 'b', url: '' } },
@@ -113,6 +114,7 @@ describe('requests', () => {
 
 describe('the next role', () => {
   const found = { kind: 'found', purpose: 'replicate', canFinishPromotion: false } as const;
+  const full = { kind: 'disk-full', error: '' } as const;
   const marked = { kind: 'end-marker', isPromoted: true, error: 'marker' } as const;
   const removed = { kind: 'removed', isPromoted: false, isStopping: false, error: '' } as const;
 
@@ -132,6 +134,10 @@ describe('the next role', () => {
     [{ afterPromote: true }, 'starting', marked, 'promoted'],
     [{ afterPromote: true }, 'starting', { ...marked, isPromoted: false }, 'halted'],
     [SUSPENDED, 'starting', marked, 'promoted'],
+    [{}, 'active', full, 'paused'],
+    [PASSIVE, 'passive', full, 'paused'],
+    [{ promotion: 'recorded' }, 'active', full, 'halted'],
+    [ALLOWED, 'active', full, 'halted'],
     [HA, 'active', removed, 'halted'],
     [HA, 'passive', { ...removed, isPromoted: true }, 'promoted'],
     [running('promoting'), 'active', removed, 'halted'],
@@ -246,6 +252,9 @@ describe('commands', () => {
     [[none, stored('claiming')], started, `cancel-promotion, ${STOP}, resume-switchover`],
     [[none, stored('claiming'), HA], started, 'cancel-promotion'],
     [[none, SUSPENDED, { failback: 'reversible' }], started, 'cancel-promotion, resume-failback'],
+    [[{ directionRole: 'paused' }], { kind: 'space-freed' }, `stop current, ${START}`],
+    [[{ directionRole: 'paused' }, stored('claiming')], { kind: 'space-freed' }, ''],
+    [[], { kind: 'space-freed' }, ''],
     [[ALLOWED], { kind: 'rollback-reviewed' }, 'resume-switchover'],
     [[ALLOWED, HA], { kind: 'rollback-reviewed' }, ''],
     [[SUSPENDED], { kind: 'rollback-reviewed' }, 'halt-switchover'],

@@ -1,6 +1,6 @@
 // @module-tag nightly
 
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
@@ -152,6 +152,36 @@ test('a failover that cannot write to the disk says so', { tags: ['tmpfs'] }, as
   );
   const { output } = await command(pair, 'promote', '--accept-loss');
   expect(output).toMatch(/(DATA_DIR|LOG_WRITE): .*ENOSPC/);
+});
+
+test('an instance whose disk fills makes way for another, and follows it once there is space', {
+  tags: ['tmpfs'],
+}, async () => {
+  using disk = SmallDisk.mount(400);
+  const syncerOptions = { dataDir: disk.dataDir };
+  await using ha = await HaInstances.create({ programs, syncerOptions }, {});
+  const [first, second] = ha.instances;
+  ha.start(first);
+  await first.caughtUp();
+  await ha.settle();
+  // The write reaches the log before the instance has measured the disk again.
+  first.signal('SIGSTOP');
+  disk.resize(4);
+  const filler = `${disk.dataDir}.others`;
+  expect(() => writeFileSync(filler, Buffer.alloc(4 * 1024 ** 2))).toThrow('ENOSPC');
+  await write(ha.pair, 2);
+  first.signal('SIGCONT');
+  await first.until(({ phase, verdict }) => phase === 'stopped' && verdict?.side === 'here');
+  await second.until(({ ha }) => ha?.role === 'writer');
+  await ha.pair.untilEqual();
+  expect((await ha.run(first, ['promote', '--accept-loss'])).output).toContain('is full');
+
+  rmSync(filler);
+  disk.resize(400);
+  await first.until(({ ha }) => ha?.standby?.warm === true);
+  await second.kill();
+  await write(ha.pair, 2);
+  await ha.pair.untilEqual();
 });
 
 longTest(

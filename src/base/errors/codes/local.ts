@@ -2,7 +2,7 @@ import { APPLIES } from '../../model/configuration.ts';
 import type { ErrorSection } from './description.ts';
 
 const FIX_DISK =
-  'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. In mirror mode, replication resumes by itself once a full disk has space. Otherwise restart etcd-syncer: it resumes where it stopped.';
+  'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. Replication resumes by itself once a full disk has space. If etcd-syncer has exited, restart it: it resumes where it stopped.';
 
 const REBUILD =
   'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
