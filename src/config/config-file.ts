@@ -91,7 +91,8 @@ function describeSyntaxError({ code, message }: Document['errors'][number]): str
   if (code === 'MULTILINE_IMPLICIT_KEY' || code === 'MISSING_CHAR') {
     return `a line here is not \`name: value\` (${message})`;
   }
-  return message;
+  const mayNeedQuotes = code === 'UNEXPECTED_TOKEN' || code === 'BLOCK_AS_IMPLICIT_KEY';
+  return mayNeedQuotes ? `${message}: if this is one value, put it in quotes` : message;
 }
 
 /** Suggests options for a typo or another spelling: source_endpoints, sourceEndpoints, --source-endpoints. */

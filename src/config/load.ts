@@ -289,6 +289,8 @@ function parse(option: Option, { value, from }: RawSetting): unknown {
   const reason = result.error.issues
     .map(({ message, path: [index] }) => {
       const wrong = Array.isArray(coerced) ? coerced[Number(index)] : coerced;
+      if (typeof wrong === 'object' && wrong !== null)
+        return `must be ${option.kind === 'list' ? 'a list of plain values' : 'a single value'}, not a ${Array.isArray(wrong) ? 'list' : 'mapping'}`;
       return typeof wrong === 'string' && !holdsPassword ? `${message}, not "${wrong}"` : message;
     })
     .join('; ');

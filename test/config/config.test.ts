@@ -291,6 +291,14 @@ test.each([
   },
 );
 
+test.each([
+  ['source:\n  endpoints: x', 'source must be a single value, not a mapping'],
+  ['prefix:\n  - a:', 'prefix must be a list of plain values, not a mapping'],
+  ['http-listen: [::1]:9380', 'put it in quotes'],
+])('says what is wrong with the shape of %j', (text, message) => {
+  withFile(text, config => expect(() => loadConfig({ config }, {})).toThrow(message));
+});
+
 test('reports the line of an unknown option, and rejects invalid YAML', () => {
   withFile('name: x\nnane: y\n', path => {
     expect(() => loadConfig({ config: path }, {})).toThrow(/config\.yaml:2:.*nane/);
