@@ -53,7 +53,8 @@ export function findOptions(search: Search): GivenFlags {
 
   const chosen = named ?? inWorkingDirectory();
   const stored = chosen === undefined ? undefined : storedIn(chosen, search);
-  if (stored !== undefined) return { config: stored };
+  if (stored !== undefined)
+    return { config: stored, ...(named === undefined && { dataDir: chosen }) };
   const packaged = dataDirIn(packagedConfig, search);
   const dataDir = chosen ?? onlyService(environment, packaged);
   if (dataDir === undefined && dataDirIn(localConfig, search) !== undefined)

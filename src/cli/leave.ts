@@ -5,6 +5,7 @@ import { createLogger } from '../base/logger.ts';
 import { printable } from '../base/util/printable.ts';
 import { type Context, contextOf } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
+import { completeEtcdctl } from '../config/suggestions.ts';
 import { removeStoredLearner } from '../learner/membership/remove-learner.ts';
 import { isMarkedPromoted } from '../replica/records/end-markers.ts';
 import { releaseStandby } from '../replica/setup/release-standby.ts';
@@ -12,6 +13,7 @@ import { removeSharedLearner } from '../sources/raft/ha/remove-shared-learner.ts
 import { recordLeft } from '../storage/data-dir/left-learner.ts';
 import { interruptSignal, stderrLogger } from './command-io.ts';
 import { addOptions, configOf } from './command-options.ts';
+import { hasAdminSocket } from './local-services.ts';
 import { inCurrentDirection } from './stored-direction.ts';
 
 /*
@@ -32,6 +34,8 @@ release is interrupted, run it again.`;
 
 const ASK_OTHERS =
   'With --ha, another instance may have added a newer learner: run this command there too.';
+const STOP_OTHERS =
+  'Another instance that is still running will take over and add a new learner: stop it, and run this command there too.';
 
 export function leaveCommand(parent: Command): void {
   addOptions(parent.command('leave'), 'leave')
@@ -52,18 +56,23 @@ async function leaveSource(given: Config): Promise<void> {
   const logger = createLogger({ level: config.logLevel, format: config.logFormat });
   const context = contextOf(config, logger);
   const identity = await config.dataDir.identity.read();
+  const expectsTakeover = config.ha && hasAdminSocket(given.dataDir.path);
   const own = identity && (await removeStoredLearner(context));
   if (own !== undefined) await recordLeft(config.dataDir, own.memberId);
-  const { removed, note } = own?.wasMember ? { removed: own.memberId } : await leaveShared(context);
+  const { removed, note } = own?.wasMember
+    ? { removed: own.memberId, note: expectsTakeover ? STOP_OTHERS : undefined }
+    : await leaveShared(context);
   if (removed !== undefined)
     process.stdout.write(`Removed learner ${removed.toString(16)} from the source.\n`);
   else if (own !== undefined)
     process.stdout.write(
       `Learner ${own.memberId.toString(16)} is no longer a member of the source.\n`,
     );
+  else {
+    const text = `no learner is recorded in ${config.dataDir}`;
+    throw new SyncerError('DATA_DIR', note === undefined ? text : `${text}. ${note}`);
+  }
   if (note !== undefined) process.stdout.write(`${printable(note)}\n`);
-  if (own === undefined && removed === undefined)
-    throw new SyncerError('DATA_DIR', `no learner is recorded in ${config.dataDir}`);
   if (config.mode === 'replica' && !(await isMarkedPromoted(config.dataDir)))
     process.stderr.write(
       'The standby has no leader. To make it writable, add --release-standby.\n',
@@ -94,6 +103,7 @@ async function leaveBoth(config: Config): Promise<void> {
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const signal = interruptSignal('the release is unfinished: run the same command again');
+  const directed = await inCurrentDirection(config);
   const released = await releaseStandby(contextOf(config, stderrLogger(config)), signal);
   const cluster = `Cluster ${released.clusterId.toString(16)} (${printable(released.members)})`;
   for (const id of released.learners?.removed ?? [])
@@ -103,10 +113,10 @@ async function leaveBoth(config: Config): Promise<void> {
       ? `${cluster} is released: it has its own leader, and accepts writes.\n`
       : `${cluster} has no virtual members, so there was nothing to release.\n`,
   );
-  for (const id of released.learners?.kept ?? [])
-    process.stdout.write(
-      `The source has another learner. If it is a lost instance's, run \`etcdctl member remove ${id.toString(16)}\` there.\n`,
-    );
+  for (const id of released.learners?.kept ?? []) {
+    const text = `The source has another learner. If it is a lost instance's, run \`etcdctl member remove ${id.toString(16)}\`.\n`;
+    process.stdout.write(completeEtcdctl(text, directed, false));
+  }
   if (existsSync(config.dataDir.instances))
     process.stdout.write(
       'Run this command for the other instances too, or they take it for a promotion.\n',

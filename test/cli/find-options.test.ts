@@ -58,6 +58,15 @@ test.each(['config', 'destEndpoints', 'endpoints', 'standbyPeers', 'httpUrl', 'h
   },
 );
 
+test("the working directory's data is named, because a suggested `run` would not find it", async () => {
+  const { find, start } = newHost();
+  const { dataDir } = await start('etcd-syncer.data');
+  const before = process.cwd();
+  onTestFinished(() => process.chdir(before));
+  process.chdir(join(dataDir, '..'));
+  expect(find()).toMatchObject({ dataDir: 'etcd-syncer.data' });
+});
+
 test('several services are named, and one that was killed is not', async () => {
   const { find, start, newDataDir, list } = newHost();
   const { dataDir } = await start('one');

@@ -63,3 +63,11 @@ test('`leave` removes the learner that another instance added, once that one has
   expect(await leave()).toContain(`Removed learner ${learner?.id}`);
   expect(await instances.learners()).toEqual([]);
 });
+
+test('`leave` at a running instance says that another one will add a learner', async () => {
+  await using instances = await HaPair.start({ source: programs, destination: programs });
+  await instances.startActive(0);
+  await using leave = new Program(['leave', `--data-dir=${instances.at(0).dataDir}`]);
+  expect(await leave.exited(), leave.stderr).toBe(0);
+  expect(leave.stdout).toMatch(/^Removed learner.*will take over and add a new learner/s);
+});
