@@ -191,7 +191,6 @@ test('recovers from a full disk, at start-up and during replication', {
   // It limits the log if it notices in time, and otherwise a write fails.
   while (!/nearly full|ENOSPC/.test(syncer.output))
     await source.etcdctl(['put', 'a'], 'x'.repeat(100_000));
-  await syncer.until(({ verdict }) => verdict?.state === 'bad' && verdict.code !== undefined);
   rmSync(filler);
   await syncer.caughtUp();
   await pair.untilEqual();

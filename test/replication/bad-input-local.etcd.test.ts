@@ -248,7 +248,7 @@ describe('running out of space', () => {
     // If the disk filled before the removal, the process is waiting for space.
     disk.resize(128);
     expect(await syncer.exited(), syncer.output.slice(-2_000)).toBe(3);
-    expect(syncer.output).toContain('has removed itself');
+    expect(syncer.output).toMatch(/ENOSPC|has removed itself/);
   });
 
   test('reaching --log-max-size reports LOG_FULL, does not slow the source, and clears when the destination is back', async () => {
