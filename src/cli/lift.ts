@@ -9,6 +9,7 @@ import type { DestinationConfig } from '../config/options/destination.ts';
 import { requireEndpoints } from '../config/required.ts';
 import { openSourceClient } from '../config/source-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { findWorkingEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { compareRevisions, firstRevision, readRevisions } from '../mirror/guards/revisions.ts';
 import { learnerRecordKey } from '../mirror/ha/leader-key.ts';
 import { withoutDestination } from '../mirror/ha/learner-record.ts';
@@ -63,6 +64,7 @@ export function liftCommand(parent: Command): void {
         config.sourceEndpoints.length === 0
           ? undefined
           : await openSourceClient(contextOf(config, logger));
+      for (const client of [destination, source]) if (client) await findWorkingEndpoint(client);
       await requireStandby(config, destination);
       const revisions = await readRevisions(config, source, destination);
       const { state, text } = compareRevisions(revisions.source, revisions.destination);

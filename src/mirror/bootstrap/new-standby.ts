@@ -18,6 +18,7 @@ import {
   type VerifiedSnapshot,
   verifySnapshotFile,
 } from '../../download/verified-snapshot.ts';
+import { findWorkingEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import type { Progress } from '../../server/status/phase.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
@@ -133,6 +134,7 @@ export class NewStandby {
   async #download({ snapshots }: Storage): Promise<VerifiedSnapshot> {
     const { logger } = this.#options;
     using client = await openSourceClient(this.#options);
+    await findWorkingEndpoint(client);
     const sizes = await DatabaseSizes.open(this.#options);
     try {
       this.#progress.start('saving', 0, 0);

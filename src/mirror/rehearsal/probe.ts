@@ -8,6 +8,7 @@ import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { RehearsalStatus } from '../../server/status/rehearsal-status.ts';
 import { readRehearsal, statusOf } from './record.ts';
 
@@ -39,8 +40,9 @@ export class RehearsalProbe {
       await pause(POLL_MS, signal);
       if (!this.#isNeeded()) return;
       using client = await openDestinationClient(this.#context);
+      const read = () => tryEachEndpoint(client.endpoints, () => this.#read(client));
       for (; this.#isNeeded(); await pause(POLL_MS, signal))
-        this.#found = await orAborted(this.#read(client), signal);
+        this.#found = await orAborted(read(), signal);
       this.#found = undefined;
     } catch (error) {
       this.#context.logger.debug({ reason: errorText(error) }, 'could not check for a rehearsal');

@@ -1,11 +1,12 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { pause, repeat } from '../../base/util/pause.ts';
+import { pause, startRepeating } from '../../base/util/pause.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { Context } from '../../config/context.ts';
 import { openDestinationClient } from '../../config/destination-client.ts';
 import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { UNDO_WRITER } from './take-back.ts';
 
 const POLL_MS = 1_000;
@@ -20,15 +21,13 @@ export function watchForUndo(
   promotedFrom: () => string | undefined,
   onUndone: () => void,
 ): AsyncDisposable {
-  const stopped = new AbortController();
-  const { signal } = stopped;
-  const watch = async (): Promise<void> => {
+  const watch = async (signal: AbortSignal): Promise<void> => {
     if (promotedFrom() === undefined) return;
     try {
       using client = await openDestinationClient(context);
       for (; promotedFrom() !== undefined; await pause(POLL_MS, signal)) {
-        const reading = readClusterCheckpoints(client, context.config.checkpointPrefix);
-        const { checkpoints } = await orAborted(reading, signal);
+        const read = () => readClusterCheckpoints(client, context.config.checkpointPrefix);
+        const { checkpoints } = await orAborted(tryEachEndpoint(client.endpoints, read), signal);
         const own = checkpoints.find(({ clusterId }) => clusterId.toString(16) === promotedFrom());
         if (own?.writer === UNDO_WRITER) return onUndone();
       }
@@ -39,11 +38,5 @@ export function watchForUndo(
         await pause(LOGIN_RETRY_MS, signal).catch(() => undefined);
     }
   };
-  const done = repeat(watch, POLL_MS, signal);
-  return {
-    [Symbol.asyncDispose]: async () => {
-      stopped.abort();
-      await done;
-    },
-  };
+  return startRepeating(watch, POLL_MS);
 }

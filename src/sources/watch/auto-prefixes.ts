@@ -15,6 +15,7 @@ import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toPermissions } from '../../etcd/client/read-auth.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { readWatchState } from './state-file.ts';
 
 /**
@@ -35,7 +36,11 @@ export async function resolveAutoPrefixes(context: Context): Promise<Config> {
   const clusterId = await config.dataDir.clusterId();
   const client = await openSourceClient(context, { clusterId });
   try {
-    const prefixes = await readablePrefixes(client, logger);
+    const read = () => readablePrefixes(client, logger);
+    // Only at the first start: a failover must not wait for each member of a lost site in turn.
+    const prefixes = await (clusterId === undefined
+      ? tryEachEndpoint(client.endpoints, read)
+      : read());
     return { ...config, prefix: prefixes.map(textOf).filter(prefix => prefix !== '') };
   } catch (error) {
     const record = await readWatchState(config.dataDir.watch);

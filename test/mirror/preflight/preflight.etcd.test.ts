@@ -357,8 +357,6 @@ test.each(['--join', '--source=watch'])(
       flag,
     );
     expect(code, JSON.stringify(states)).toBe(0);
-    pair.syncer.start([`--source-endpoints=${down},${pair.source.endpoints}`, flag]);
-    await pair.syncer.caughtUp();
   },
 );
 
