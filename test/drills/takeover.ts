@@ -54,6 +54,10 @@ export const takeover: Drill = {
     findings.none("learners at the source other than the active instance's", runner.learners);
     findings.none('takeovers that were cold or needed a snapshot', runner.cold);
     findings.figure('takeovers without an injected fault', runner.spontaneous);
+    const slowSyncs = pair.destination.members[0]
+      ?.log()
+      .match(/(?<=slow fdatasync","took":")[^"]+/g);
+    findings.figure("the destination's fsyncs of over a second", slowSyncs?.join(', ') ?? 'none');
     findings.figure('writes succeeded, failed', `${runner.load.done}, ${runner.load.failed}`);
     findings.figure('writes per second', runner.load.rate.toFixed(0));
     findings.figure('checkpoints observed', watch.seen.length);
@@ -114,14 +118,7 @@ class TakeoverRunner {
   }
 
   async #takeover(inject: (writer: Syncer) => Promise<() => void>): Promise<number> {
-    // On an overloaded machine the lease can expire, so the other instance may already have taken
-    // over.
-    if (!isActive(await this.#pair.at(this.#activeIndex).status())) {
-      this.spontaneous += 1;
-      this.#activeIndex = 1 - this.#activeIndex;
-      await this.#pair.at(this.#activeIndex).until(isActive);
-      await this.#pair.at(1 - this.#activeIndex).until(isWarm);
-    }
+    await this.#settle();
     const old = this.#pair.at(this.#activeIndex);
     const next = this.#pair.at(1 - this.#activeIndex);
     const logged = next.output.length;
@@ -139,10 +136,29 @@ class TakeoverRunner {
     });
     await next.until(isActive, 60_000);
     restore();
-    await old.until(status => isWarm(status) && status.ha?.role === 'standby', 60_000);
-    await this.#verify(next, logged);
     this.#activeIndex = 1 - this.#activeIndex;
+    await this.#settle();
+    await this.#verify(next, logged);
     return (first - hitMs) / 1_000;
+  }
+
+  /**
+   * Waits for an active instance and a warm passive one. If the machine or its disk stalls, the
+   * lease expires, and they may have swapped roles.
+   */
+  async #settle(): Promise<void> {
+    let active = this.#activeIndex;
+    const isSettled = async (): Promise<boolean> => {
+      const statuses = await Promise.all(this.#pair.syncers.map(syncer => syncer.status()));
+      active = statuses.findIndex(isActive);
+      return active >= 0 && statuses.some(each => isWarm(each) && each.ha?.role === 'standby');
+    };
+    await until(isSettled, 'an active and a warm passive instance', 60_000);
+    if (active === this.#activeIndex) return;
+    const deposed = this.#pair.at(this.#activeIndex);
+    console.error(`a takeover without an injected fault, after:\n${deposed.output.slice(-2_000)}`);
+    this.spontaneous += 1;
+    this.#activeIndex = active;
   }
 
   /**
@@ -169,7 +185,7 @@ class TakeoverRunner {
     await this.load.pause();
     this.differences.push(...(await this.#pair.settledDifferences()));
     const learners = await this.#pair.learners();
-    if (learners.length !== 1 || learners[0]?.url !== next.peerUrl) {
+    if (learners.length !== 1 || learners[0]?.url !== this.#pair.at(this.#activeIndex).peerUrl) {
       this.learners.push(learners.map(({ id, url }) => `${id} ${url}`).join(' '));
     }
     const newOutput = next.output.slice(logged);
