@@ -4,6 +4,7 @@ import { UNDO_PATHS } from '../replica/rehearsal/routes.ts';
 import type { RunningSyncer } from '../server/admin-client.ts';
 import type { UndoPlan } from '../server/promotion/undo.ts';
 import { describeUndoStep, type UndoStatus } from '../server/status/rehearsal-status.ts';
+import type { Status } from '../server/status/status.ts';
 import { interruptSignal, stderrLogger } from './command-io.ts';
 import { configOf } from './command-options.ts';
 import { follow, stepPrinter } from './follow.ts';
@@ -30,15 +31,28 @@ export async function undoReplica(flags: Record<string, unknown> & UndoFlags): P
   const post = (path: string, body: object): Promise<unknown> =>
     running.call({ method: 'POST', path, body, asOperator: true, timeoutMs: PLAN_TIMEOUT_MS });
   const { plan } = (await post(UNDO_PATHS.check, {})) as { plan?: UndoPlan };
+  const read = () => readService(flags);
   const method = {
     plan,
     carryOut: async () => {
       const begun = await post(UNDO_PATHS.begin, { overwrite: plan?.standby_cluster_id });
       return await followUndo(running, begun as UndoStatus, signal);
     },
-    follow: () => followCatchUp(() => readService(flags), signal),
+    follow: () =>
+      followCatchUp(plan === undefined ? () => read().then(requireUnpromoted) : read, signal),
   };
   return await undoPromotion(method, service, flags);
+}
+
+/**
+ * An instance that has just started may not know of a promotion yet, for example if it was killed
+ * before it had recorded a rehearsal. Its answer that there is nothing to undo is then wrong.
+ */
+export function requireUnpromoted(status: Status | undefined): Status | undefined {
+  if (status?.phase !== 'rehearsing' && status?.phase !== 'promoted') return status;
+  const text =
+    'nothing was undone, because etcd-syncer has only now found the standby promoted: repeat the command';
+  throw new SyncerError('INTERRUPTED', text);
 }
 
 async function followUndo(
