@@ -1,5 +1,5 @@
 import { Argument, type Command } from 'commander';
-import { acceptOptions } from './command-options.ts';
+import { acceptOptions } from './options/command-options.ts';
 
 const SHELLS = ['bash', 'zsh', 'fish'] as const;
 const EXAMPLES = `

@@ -5,7 +5,7 @@ import { ERROR_CODES, type ErrorCode } from '../base/errors/error-codes.ts';
 import { SyncerError } from '../base/errors/errors.ts';
 import { describeConfigurations } from '../base/model/configuration.ts';
 import { closestNames, normalizeName } from '../base/util/closest.ts';
-import { acceptOptions } from './command-options.ts';
+import { acceptOptions } from './options/command-options.ts';
 
 /** The npm package and the container image both ship docs/ beside dist/. */
 const RUNBOOKS = new URL('../../docs/runbooks.md', import.meta.url);

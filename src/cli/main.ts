@@ -6,8 +6,8 @@ import { resolver } from '../base/net/lookup.ts';
 import { printable } from '../base/util/printable.ts';
 import { VERSION } from '../base/version.ts';
 import { COMMANDS, groupCommands } from './commands.ts';
-import { normalizeArgs } from './normalize-args.ts';
-import { runnable } from './runnable.ts';
+import { normalizeArgs } from './options/normalize-args.ts';
+import { runnable } from './terminal/runnable.ts';
 
 /*
  * The program's entry point. Each command parses its options, calls into the other folders, and

@@ -2,7 +2,7 @@ import { SyncerError, systemCode } from '../base/errors/errors.ts';
 import type { Config } from '../config/options.ts';
 import { canReverse, isStoredReversed, reverseConfig } from '../mirror/failback/reverse-options.ts';
 import { withStoredDirection } from '../replica/records/direction.ts';
-import { stderrLogger } from './command-io.ts';
+import { stderrLogger } from './terminal/command-io.ts';
 
 /** These codes mean that the data directory is not this user's, or not on this host. */
 const NO_ACCESS = new Set(['EACCES', 'EPERM', 'ENOTDIR']);

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { COMMIT, VERSION } from '../base/version.ts';
-import { acceptOptions } from './command-options.ts';
+import { acceptOptions } from './options/command-options.ts';
 
 export function versionCommand(parent: Command): void {
   acceptOptions(parent.command('version'))

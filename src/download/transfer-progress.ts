@@ -1,5 +1,5 @@
 import type { Logger } from '../base/logger.ts';
-import { describeBytes, type Progress } from '../server/status/phase.ts';
+import { describeBytes, type Progress } from '../server/status/fields/phase.ts';
 
 const LOG_INTERVAL_MS = 5_000;
 /**

@@ -8,7 +8,7 @@ import { openSourceClient } from '../config/source-client.ts';
 import { urlOf } from '../etcd/client/endpoints.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
-import type { MemberList, MemberLists } from '../server/status/member-list.ts';
+import type { MemberList, MemberLists } from '../server/status/fields/member-list.ts';
 import type { Listing, MemberNames } from '../storage/data-dir/member-names.ts';
 import { statusIfAllowed } from './guards/destination-health.ts';
 

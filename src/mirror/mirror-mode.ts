@@ -9,7 +9,7 @@ import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
-import type { Phase } from '../server/status/phase.ts';
+import type { Phase } from '../server/status/fields/phase.ts';
 import { repairRoute } from './check/repair-route.ts';
 import { Direction } from './failback/direction.ts';
 import { oldSourceOfMirror } from './find-old-source.ts';

@@ -2,8 +2,8 @@ import { needsNewLearner } from '../base/errors/codes/learner.ts';
 import { ERROR_CODES, type ErrorCode, isAboutSource } from '../base/errors/error-codes.ts';
 import { isDiskFull, SyncerError } from '../base/errors/errors.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
-import type { HaStatus } from '../server/status/ha-status.ts';
-import type { Phase } from '../server/status/phase.ts';
+import type { HaStatus } from '../server/status/fields/ha-status.ts';
+import type { Phase } from '../server/status/fields/phase.ts';
 
 /*
  * Decides what a process in mirror mode does next. Pure: role-loop.ts carries it out.

@@ -4,7 +4,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { toBigInt } from '../etcd/client/int64.ts';
 import { readAuth } from '../etcd/client/read-auth.ts';
-import type { SavedData } from '../server/status/switchover-status.ts';
+import type { SavedData } from '../server/status/fields/switchover-status.ts';
 import type { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 
 const ANY_KEY = Uint8Array.of(0);

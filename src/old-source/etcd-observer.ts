@@ -8,7 +8,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
-import type { OldSourceStatus } from '../server/status/old-source-status.ts';
+import type { OldSourceStatus } from '../server/status/fields/old-source-status.ts';
 import { replicatedKeys } from './change.ts';
 import { ChangeSaver } from './change-saver.ts';
 import { ClientWrites, type OpenCluster } from './client-writes.ts';

@@ -6,7 +6,7 @@ import { isResponseTooLarge } from '../etcd/client/grpc-errors.ts';
 import { toBigInt, toNumber } from '../etcd/client/int64.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
 import { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
-import type { RevisionRange } from '../server/status/old-source-status.ts';
+import type { RevisionRange } from '../server/status/fields/old-source-status.ts';
 import type { Change } from './change.ts';
 
 const MAX_MESSAGE_BYTES = 64 * 1024 * 1024;

@@ -10,7 +10,7 @@ import type { TransferPolicy } from '../download/transfer-policy.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
-import type { SavedData } from '../server/status/switchover-status.ts';
+import type { SavedData } from '../server/status/fields/switchover-status.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import { replicatedKeys } from './change.ts';
 import { writeChanges } from './changes.ts';

@@ -6,8 +6,8 @@ import {
   fetchServerExpiry,
   readFileExpiries,
 } from '../base/tls/certificate-expiry.ts';
-import type { CertificateConfig } from '../server/status/certificate-watch.ts';
-import { filesInUse, type SecureServer } from '../server/status/certificate-watch.ts';
+import type { CertificateConfig } from '../server/status/probes/certificate-watch.ts';
+import { filesInUse, type SecureServer } from '../server/status/probes/certificate-watch.ts';
 
 /**
  * Checks the expiry of the certificates that etcd-syncer presents and trusts. Throws TLS_FILES if a

@@ -20,7 +20,7 @@ import type { HttpConfig } from '../config/options/http.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
 import type { Config } from '../config/options.ts';
 import { HttpServer } from '../server/http/server.ts';
-import { etcdProbes } from '../server/status/etcd-probes.ts';
+import { etcdProbes } from '../server/status/probes/etcd-probes.ts';
 import { checkLocalCertificates } from './certificate-expiry.ts';
 import type { SourcePreflightOptions } from './options.ts';
 import { checkPacketSize } from './packet-size.ts';

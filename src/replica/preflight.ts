@@ -16,7 +16,7 @@ import { hostPreflight } from '../preflight/host.ts';
 import { checkMembers } from '../preflight/members.ts';
 import { checkOneCluster } from '../preflight/one-cluster.ts';
 import type { SourcePreflightOptions } from '../preflight/options.ts';
-import { serversOfStandby } from '../server/status/certificate-watch.ts';
+import { serversOfStandby } from '../server/status/probes/certificate-watch.ts';
 import { fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
 import { hasPublished } from './cluster/attributes.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { mirrorEndText, mirrorPlanText } from '../../src/cli/failback-report.ts';
+import { mirrorEndText, mirrorPlanText } from '../../src/cli/failback/report.ts';
 import type { MirrorFailbackPlan } from '../../src/mirror/failback/failback.ts';
 
 const PLAN: MirrorFailbackPlan = {

@@ -2,8 +2,8 @@ import { chmodSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
-import { findOptions } from '../../src/cli/find-options.ts';
-import { announceService } from '../../src/cli/local-services.ts';
+import { findOptions } from '../../src/cli/options/find-options.ts';
+import { announceService } from '../../src/cli/options/local-services.ts';
 import { loadConfig, loadSettings } from '../../src/config/load.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 

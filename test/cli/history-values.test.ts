@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import { utf8ToByteString } from '../../src/base/model/bytes.ts';
 import type { KeyRecord } from '../../src/base/model/changes.ts';
-import { printRawValue, type RawChoice } from '../../src/cli/history-raw.ts';
-import { jsonLines, textLines } from '../../src/cli/history-report.ts';
+import { printRawValue, type RawChoice } from '../../src/cli/history/raw.ts';
+import { jsonLines, textLines } from '../../src/cli/history/report.ts';
 import type { ListedEntry, ListItem } from '../../src/history/list.ts';
 
 const BINARY = Buffer.from('6b387300ff', 'hex');

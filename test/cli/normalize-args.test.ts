@@ -1,7 +1,7 @@
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
-import { addOptions } from '../../src/cli/command-options.ts';
-import { normalizeArgs } from '../../src/cli/normalize-args.ts';
+import { addOptions } from '../../src/cli/options/command-options.ts';
+import { normalizeArgs } from '../../src/cli/options/normalize-args.ts';
 import { type GivenFlags, loadConfig } from '../../src/config/load.ts';
 
 /**

@@ -1,10 +1,10 @@
 import { Command, CommanderError } from 'commander';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { addOptions, configOf } from '../../src/cli/command-options.ts';
+import { addOptions, configOf } from '../../src/cli/options/command-options.ts';
 import { COMMAND_GROUPS, COMMANDS } from '../../src/cli/commands.ts';
-import { configCommand } from '../../src/cli/config.ts';
-import { liftCommand } from '../../src/cli/lift.ts';
-import { runCommand } from '../../src/cli/run.ts';
+import { configCommand } from '../../src/cli/setup/config.ts';
+import { liftCommand } from '../../src/cli/maintain/lift.ts';
+import { runCommand } from '../../src/cli/setup/run.ts';
 import { OPTIONS } from '../../src/config/options.ts';
 import { OPTIONS_OF_COMMAND } from '../../src/config/suggestions.ts';
 import { CertificateFolder } from '../kit/certs.ts';

@@ -1,5 +1,5 @@
 import { afterEach, expect, test, vi } from 'vitest';
-import { parseTime } from '../../src/cli/parse-time.ts';
+import { parseTime } from '../../src/cli/history/parse-time.ts';
 import { useFakeClock } from '../kit/clock.ts';
 
 const TIME = Date.UTC(2026, 2, 1, 14, 5);

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
-import { type FenceCommand, fenceAndPromote } from '../../src/cli/promote-fence.ts';
+import { type FenceCommand, fenceAndPromote } from '../../src/cli/promote/fence.ts';
 import { FINISH_REQUEST } from '../../src/server/promotion/queue.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 import { until } from '../kit/until.ts';

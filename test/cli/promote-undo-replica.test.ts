@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { requireUnpromoted } from '../../src/cli/promote-undo-replica.ts';
+import { requireUnpromoted } from '../../src/cli/promote/undo-replica.ts';
 import { recorded } from '../server/status/recorded-states.ts';
 
 test.each(['rehearsing', 'promoted'] as const)(

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Logger } from '../../src/base/logger.ts';
-import { PromotionPrinter } from '../../src/cli/promotion-printer.ts';
+import { PromotionPrinter } from '../../src/cli/promote/promotion-printer.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 
 const STEPS: readonly Partial<PromotionStatus>[] = [

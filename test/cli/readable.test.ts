@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { toByteString, utf8ToByteString } from '../../src/base/model/bytes.ts';
-import { quoteReadable, readableJson, requoteReadable } from '../../src/cli/readable.ts';
+import { quoteReadable, readableJson, requoteReadable } from '../../src/cli/terminal/readable.ts';
 import { describeKeys } from '../../src/etcd/wire/describe.ts';
 
 test.each([

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { drawLine, drawPage, type Screen } from '../../src/cli/screen.ts';
+import { drawLine, drawPage, type Screen } from '../../src/cli/terminal/screen.ts';
 
 function screenOf(size: Pick<Screen, 'columns' | 'rows'>): Screen & { text: string } {
   return {

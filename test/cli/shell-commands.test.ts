@@ -1,6 +1,10 @@
 import { execFileSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
-import { parseMembers, restoreCommands, runCommandOf } from '../../src/cli/shell-commands.ts';
+import {
+  parseMembers,
+  restoreCommands,
+  runCommandOf,
+} from '../../src/cli/terminal/shell-commands.ts';
 
 /** Splits a command into words with a real shell. */
 function wordsOf(command: string): string[] {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
-import { findSimultaneous } from '../../src/cli/simultaneous.ts';
+import { findSimultaneous } from '../../src/cli/service/simultaneous.ts';
 import { FOLLOWING } from '../server/status/example-status.ts';
 
 const BUSY = new SyncerError('SWITCHOVER_UNDER_WAY', 'busy');

@@ -12,7 +12,7 @@ import { shellQuote } from '../../src/base/util/shell-quote.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { completeEtcdctl } from '../../src/config/suggestions.ts';
 import type { Status } from '../../src/server/status/status.ts';
-import { withCompleteCommands } from '../../src/server/status/suggestions.ts';
+import { withCompleteCommands } from '../../src/server/status/text/suggestions.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';

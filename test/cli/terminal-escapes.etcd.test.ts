@@ -9,7 +9,7 @@ import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { printable } from '../../src/base/util/printable.ts';
 import { shellQuote } from '../../src/base/util/shell-quote.ts';
-import { promotionText } from '../../src/cli/promote-report.ts';
+import { promotionText } from '../../src/cli/promote/report.ts';
 import { HeldAuthFiles } from '../../src/mirror/writer/auth/held-auth.ts';
 import { WaitingPromotion } from '../../src/replica/control/waiting-promotion.ts';
 import { HttpServer } from '../../src/server/http/server.ts';

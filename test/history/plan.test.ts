@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import { describeUnsearched } from '../../src/cli/history-report.ts';
+import { describeUnsearched } from '../../src/cli/history/report.ts';
 import { EntryType } from '../../src/etcd/wire/types.ts';
 import { EntryFilter } from '../../src/history/entry-filter.ts';
 import { listHistory } from '../../src/history/list.ts';

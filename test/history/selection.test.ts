@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { utf8ToByteString } from '../../src/base/model/bytes.ts';
-import { parseRevisions, selectionOf } from '../../src/cli/history-selection.ts';
+import { parseRevisions, selectionOf } from '../../src/cli/history/selection.ts';
 import { inNamespace, isTerminating } from '../../src/history/kubernetes.ts';
 import { includes, keyTestOf } from '../../src/history/selection.ts';
 

@@ -1,7 +1,7 @@
 import { resolve } from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, expect, test } from 'vitest';
-import { withAnswers } from '../../src/cli/init-questions.ts';
+import { withAnswers } from '../../src/cli/setup/init-questions.ts';
 import { loadSettings, peerFilesOf, tlsFilesOf } from '../../src/config/load.ts';
 import { configWarnings } from '../../src/config/warnings.ts';
 import { type InitFlags, readGiven } from '../../src/init/request.ts';

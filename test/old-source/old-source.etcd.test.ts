@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { OldSourceStatus } from '../../src/server/status/old-source-status.ts';
-import { formatStatus } from '../../src/server/status/status-text.ts';
+import type { OldSourceStatus } from '../../src/server/status/fields/old-source-status.ts';
+import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { HaPair, isWarm } from '../kit/ha-pair.ts';

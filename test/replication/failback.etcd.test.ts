@@ -3,7 +3,7 @@
 import { readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { MirrorFailbackResult } from '../../src/cli/failback-report.ts';
+import type { MirrorFailbackResult } from '../../src/cli/failback/report.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { Program } from '../kit/program.ts';

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { METRICS } from '../../src/base/metric-names.ts';
 import { CONFIGURATIONS, type Configuration } from '../../src/base/model/configuration.ts';
 import type { Figure, Status } from '../../src/server/status/status.ts';
-import { formatStatus } from '../../src/server/status/status-text.ts';
+import { formatStatus } from '../../src/server/status/text/status-text.ts';
 import { expectAlerts, parseScrape, type Scrape } from '../deploy/scrape-alerts.ts';
 import { until } from '../kit/until.ts';
 import { type MonitoredPair, startPair } from './monitored-pairs.ts';

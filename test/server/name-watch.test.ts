@@ -5,7 +5,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import type { Answer } from '../../src/base/net/name-service.ts';
 import { Resolver } from '../../src/base/net/resolver.ts';
-import { watchNames } from '../../src/server/status/name-watch.ts';
+import { watchNames } from '../../src/server/status/probes/name-watch.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { useFakeClock } from '../kit/clock.ts';
 

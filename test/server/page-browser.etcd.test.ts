@@ -11,7 +11,7 @@ import { HttpServer } from '../../src/server/http/server.ts';
 import { buildStatus, withConfiguration } from '../../src/server/status/build-status.ts';
 import type { HistoryResponse } from '../../src/server/status/history.ts';
 import type { Status } from '../../src/server/status/status.ts';
-import { VerdictTracker } from '../../src/server/status/verdict.ts';
+import { VerdictTracker } from '../../src/server/status/verdict/verdict.ts';
 import { Browser, findChromium } from '../kit/browser.ts';
 import { Pair } from '../kit/pair.ts';
 import { both } from '../replication/bad-input-helpers.ts';

@@ -15,7 +15,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
-import type { Progress } from '../../server/status/phase.ts';
+import type { Progress } from '../../server/status/fields/phase.ts';
 import type { SnapshotTransfer } from '../../transport/types.ts';
 import { listMembers } from '../membership/source-members.ts';
 import type { RaftNode } from './raft-node.ts';

@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member, MembershipState } from '../../base/model/changes.ts';
 import { encodeMemberAttrSet, encodeV2Attributes } from '../../etcd/wire/member-attributes.ts';
 import type { PublishForm } from '../../raft/publish-form.ts';
-import type { PublishStatus } from '../../server/status/source-status.ts';
+import type { PublishStatus } from '../../server/status/fields/source-status.ts';
 import { requestId } from '../membership/request-id.ts';
 import type { MemberAnswer, NoAnswer } from './member-answers.ts';
 import { decidePublish } from './publish-verdict.ts';

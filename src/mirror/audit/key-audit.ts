@@ -10,7 +10,7 @@ import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { join } from '../../etcd/paging/join.ts';
 import { targetPages } from '../../etcd/paging/key-pages.ts';
 import type { Change } from '../../old-source/change.ts';
-import { type AuditStatus, describeChangedKeys } from '../../server/status/audit-status.ts';
+import { type AuditStatus, describeChangedKeys } from '../../server/status/fields/audit-status.ts';
 import { statePages } from '../writer/state-pages.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { ForeignWrites } from './foreign-writes.ts';

@@ -1,7 +1,7 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { Change } from '../../old-source/change.ts';
-import type { AuditStatus } from '../../server/status/audit-status.ts';
+import type { AuditStatus } from '../../server/status/fields/audit-status.ts';
 import type { States } from './suspects.ts';
 
 /** Each may cost a request, and one put by a client is enough for a warning. */

@@ -16,7 +16,7 @@ import { healthRoutes } from '../../server/http/health-routes.ts';
 import { HttpServer } from '../../server/http/server.ts';
 import { buildStatus, withConfiguration } from '../../server/status/build-status.ts';
 import { exportMetrics } from '../../server/status/export-metrics.ts';
-import type { Progress } from '../../server/status/phase.ts';
+import type { Progress } from '../../server/status/fields/phase.ts';
 import type { Status } from '../../server/status/status.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';

@@ -20,7 +20,7 @@ import {
 } from '../../download/verified-snapshot.ts';
 import { findWorkingEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
-import type { Progress } from '../../server/status/phase.ts';
+import type { Progress } from '../../server/status/fields/phase.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import { requireCreatable, writeNewFile } from '../../storage/snapshot/new-file.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';

@@ -12,7 +12,7 @@ import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { saveOldSource } from '../../old-source/save.ts';
-import type { SavedData } from '../../server/status/switchover-status.ts';
+import type { SavedData } from '../../server/status/fields/switchover-status.ts';
 import { learnerRecordKey } from '../ha/leader-key.ts';
 import type { SourcePreflight } from '../source/source.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';

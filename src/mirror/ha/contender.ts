@@ -12,7 +12,11 @@ import type { Config } from '../../config/options.ts';
 import { instanceUrl } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
-import { blockerAt, type HaStatus, type TakeoverBlocker } from '../../server/status/ha-status.ts';
+import {
+  blockerAt,
+  type HaStatus,
+  type TakeoverBlocker,
+} from '../../server/status/fields/ha-status.ts';
 import { refusePromoted, validateHistory } from '../writer/validate-checkpoint.ts';
 import type { Follower } from './follower.ts';
 import {

@@ -10,7 +10,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { findClusterId } from '../../server/find-cluster-id.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
-import type { HaStatus } from '../../server/status/ha-status.ts';
+import type { HaStatus } from '../../server/status/fields/ha-status.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { LeaseHold } from '../guards/lease-hold.ts';
 import { readCheckpointEarly } from '../guards/read-checkpoint.ts';

@@ -7,7 +7,7 @@ import { pause } from '../../base/util/pause.ts';
 import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { PassiveStatus } from '../../server/status/ha-status.ts';
+import type { PassiveStatus } from '../../server/status/fields/ha-status.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../storage/state/state.ts';
 import { replayEntry } from '../pipeline/replay-entry.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';

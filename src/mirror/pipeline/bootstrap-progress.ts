@@ -1,7 +1,7 @@
 import type { Logger } from '../../base/logger.ts';
 import { TransferProgress } from '../../download/transfer-progress.ts';
-import type { Progress } from '../../server/status/phase.ts';
-import { describeProgress } from '../../server/status/phase.ts';
+import type { Progress } from '../../server/status/fields/phase.ts';
+import { describeProgress } from '../../server/status/fields/phase.ts';
 
 const LOG_INTERVAL_MS = 5_000;
 

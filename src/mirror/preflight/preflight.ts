@@ -12,7 +12,7 @@ import { hostPreflight } from '../../preflight/host.ts';
 import { checkMembers } from '../../preflight/members.ts';
 import { checkOneCluster } from '../../preflight/one-cluster.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
-import { serversOfDestination } from '../../server/status/certificate-watch.ts';
+import { serversOfDestination } from '../../server/status/probes/certificate-watch.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { Source } from '../source/source.ts';
 import { checkPrefixes } from '../source/unmatched-prefixes.ts';

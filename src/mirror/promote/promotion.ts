@@ -16,7 +16,7 @@ import {
   type StepProgress,
   stepProgress,
 } from '../../server/promotion/types.ts';
-import type { Phase } from '../../server/status/phase.ts';
+import type { Phase } from '../../server/status/fields/phase.ts';
 import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';

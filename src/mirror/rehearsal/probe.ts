@@ -9,7 +9,7 @@ import { openDestinationClient } from '../../config/destination-client.ts';
 import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
-import type { RehearsalStatus } from '../../server/status/rehearsal-status.ts';
+import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import { readRehearsal, statusOf } from './record.ts';
 
 const POLL_MS = 2_000;

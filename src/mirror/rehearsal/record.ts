@@ -3,7 +3,7 @@ import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/b
 import { required } from '../../base/util/required.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { RehearsalStatus } from '../../server/status/rehearsal-status.ts';
+import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { PromotionRecordStore } from '../promote/promotion-record-store.ts';
 
 /* The key CHECKPOINT/rehearsal describes the last rehearsal, for every instance and after it has ended. */

@@ -5,7 +5,7 @@ import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { RehearsalStatus } from '../../server/status/rehearsal-status.ts';
+import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import {
   type PromotedCheckpoint,
   PromotionRecordStore,

@@ -4,7 +4,7 @@ import type { Context } from '../../config/context.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { rehearsalProtection } from '../../server/status/rehearsal-status.ts';
+import { rehearsalProtection } from '../../server/status/fields/rehearsal-status.ts';
 import { reverseConfig } from '../failback/reverse-options.ts';
 
 const STALE = "will see stale data and the rehearsal's writes";

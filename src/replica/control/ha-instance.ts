@@ -9,7 +9,7 @@ import { advertiseUrls, instanceUrl, standbyAdvertiseUrls } from '../../config/o
 import type { LearnerMembership } from '../../learner/membership/learner-member.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
-import { blockerAt, type HaStatus } from '../../server/status/ha-status.ts';
+import { blockerAt, type HaStatus } from '../../server/status/fields/ha-status.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { activeAmong, type InstanceInfo, preferredForFailover } from '../cluster/instance-info.ts';

@@ -1,6 +1,9 @@
 import { required } from '../../base/util/required.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type { FailbackStatus, SwitchoverAttempt } from '../../server/status/switchover-status.ts';
+import type {
+  FailbackStatus,
+  SwitchoverAttempt,
+} from '../../server/status/fields/switchover-status.ts';
 import type { State } from '../core/role.ts';
 import type { SwitchoverProgress } from '../core/switchover.ts';
 import { type FailbackStep, FailbackSteps, wasFenced } from '../failback/steps.ts';
@@ -8,7 +11,7 @@ import { Attempt } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
-import type { UndoStatus } from '../../server/status/rehearsal-status.ts';
+import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { UndoStep } from '../core/undo.ts';
 import { UndoSteps } from '../rehearsal/steps.ts';
 import { isFailoverRequested } from './promoter.ts';

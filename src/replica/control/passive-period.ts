@@ -8,7 +8,7 @@ import { isFatal } from '../../learner/ha/passive-errors.ts';
 import { SourceCheck } from '../../learner/ha/source-check.ts';
 import { requireSourceLeader } from '../../learner/membership/source-access.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import { blockerAt, type TakeoverBlocker } from '../../server/status/ha-status.ts';
+import { blockerAt, type TakeoverBlocker } from '../../server/status/fields/ha-status.ts';
 import { TAKEOVER_GRACE_MS } from '../../server/takeover-grace.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';

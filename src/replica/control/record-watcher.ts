@@ -4,7 +4,7 @@ import { repeat } from '../../base/util/pause.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type { MemberLists } from '../../server/status/member-list.ts';
+import type { MemberLists } from '../../server/status/fields/member-list.ts';
 import type { ProcessEvent, State, SwitchoverState } from '../core/role.ts';
 import { ClusterObserver, type ObserverHost } from '../membership/cluster-observer.ts';
 import type { OperationHost } from '../operation/host.ts';

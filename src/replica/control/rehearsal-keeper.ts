@@ -2,7 +2,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import type { ModeContext } from '../../server/mode.ts';
-import type { RehearsalStatus } from '../../server/status/rehearsal-status.ts';
+import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { UndoState } from '../core/undo.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordSummary } from '../records/leader-record.ts';

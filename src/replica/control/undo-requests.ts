@@ -3,7 +3,7 @@ import { required } from '../../base/util/required.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
-import type { UndoStatus } from '../../server/status/rehearsal-status.ts';
+import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { isRehearsing, type PromotionToUndo } from '../records/undo-record.ts';

@@ -7,7 +7,7 @@ import type { Config } from '../../config/options.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { saveOldSource } from '../../old-source/save.ts';
-import type { SavedData } from '../../server/status/switchover-status.ts';
+import type { SavedData } from '../../server/status/fields/switchover-status.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
 import type { ClientPort } from '../peer/client-ports.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';

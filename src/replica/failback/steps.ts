@@ -2,7 +2,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import type { Logger } from '../../base/logger.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import type { SavedData } from '../../server/status/switchover-status.ts';
+import type { SavedData } from '../../server/status/fields/switchover-status.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { ReportedOperation } from '../operation/attempt.ts';

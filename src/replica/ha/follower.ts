@@ -9,7 +9,7 @@ import { corruptFeed } from '../../learner/ha/feed-frames.ts';
 import { withoutFatalErrors } from '../../learner/ha/passive-errors.ts';
 import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';
 import { requireSameClusters } from '../../server/same-clusters.ts';
-import type { PassiveStatus } from '../../server/status/ha-status.ts';
+import type { PassiveStatus } from '../../server/status/fields/ha-status.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { TimestampFile } from '../../storage/data-dir/timestamp-file.ts';
 import { pressureOn } from '../core/retention.ts';

@@ -9,7 +9,7 @@ import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { openSourceClient } from '../../config/source-client.ts';
 import { peersOf } from '../../learner/membership/learner-member.ts';
-import type { MemberList, MemberLists } from '../../server/status/member-list.ts';
+import type { MemberList, MemberLists } from '../../server/status/fields/member-list.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';

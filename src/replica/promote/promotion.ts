@@ -11,7 +11,7 @@ import type {
   PromotionStatus,
   PromotionStep,
 } from '../../server/promotion/types.ts';
-import type { Phase } from '../../server/status/phase.ts';
+import type { Phase } from '../../server/status/fields/phase.ts';
 import { describeProblem, describeProblems } from '../core/readiness.ts';
 import type { LostRevisions } from '../core/skip-revisions.ts';
 import {

@@ -6,7 +6,7 @@ import { openLearnerStorage } from '../../learner/storage.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
 import { EMPTY_STATUS, type ModeStatus } from '../../server/status/build-status.ts';
-import type { HaStatus } from '../../server/status/ha-status.ts';
+import type { HaStatus } from '../../server/status/fields/ha-status.ts';
 import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir/storage.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { Feed } from '../ha/feed.ts';

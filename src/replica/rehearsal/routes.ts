@@ -3,7 +3,7 @@ import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
-import type { UndoStatus } from '../../server/status/rehearsal-status.ts';
+import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 
 export const UNDO_PATHS = { check: '/v1/promote/undo/check', begin: '/v1/promote/undo' } as const;
 

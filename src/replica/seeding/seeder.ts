@@ -10,7 +10,7 @@ import type { TransferPolicy } from '../../download/transfer-policy.ts';
 import { TransferProgress } from '../../download/transfer-progress.ts';
 import { stageSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { Progress } from '../../server/status/phase.ts';
+import type { Progress } from '../../server/status/fields/phase.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';

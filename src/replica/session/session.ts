@@ -8,8 +8,8 @@ import type { LearnerMembership } from '../../learner/membership/learner-member.
 import { isRequestOf, requestId } from '../../learner/membership/request-id.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import { SourceLink } from '../../learner/node/source-link.ts';
-import { CatchUp } from '../../server/status/catch-up.ts';
-import { LagClock } from '../../server/status/lag.ts';
+import { CatchUp } from '../../server/status/progress/catch-up.ts';
+import { LagClock } from '../../server/status/progress/lag.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';

@@ -3,7 +3,7 @@ import { byId, node, rich, setChildren, setRichText } from './dom.js';
 /* Draws the three answers, both clusters with the link between them, and the conditions. */
 
 /** @typedef {import('../status/status.ts').Status} Status */
-/** @typedef {import('../status/overview-types.ts').Overview} Overview */
+/** @typedef {import('../status/overview/types.ts').Overview} Overview */
 
 const MEMBER_STATES = { up: 'good', 'catching up': 'warning', down: 'bad', unknown: 'unknown' };
 const LINK_STATES = {
@@ -41,7 +41,7 @@ export function renderNoResponse() {
 
 /**
  * @param {string} id
- * @param {import('../status/overview-types.ts').Answer} answer
+ * @param {import('../status/overview/types.ts').Answer} answer
  */
 function renderAnswer(id, { state, text, detail }) {
   byId(id).dataset.state = state;
@@ -50,7 +50,7 @@ function renderAnswer(id, { state, text, detail }) {
 }
 
 /**
- * @param {import('../status/overview-types.ts').ClusterSide} side
+ * @param {import('../status/overview/types.ts').ClusterSide} side
  * @param {Overview['source']} cluster
  */
 function renderCluster(side, { role, note = '', cluster_id, members }) {
@@ -64,7 +64,7 @@ function renderCluster(side, { role, note = '', cluster_id, members }) {
   ]);
 }
 
-/** @param {import('../status/overview-types.ts').MemberOverview} member */
+/** @param {import('../status/overview/types.ts').MemberOverview} member */
 function memberRow({ name = '', role, state, url = '' }) {
   const health = node('td', 'health', state);
   health.dataset.state = MEMBER_STATES[state];

@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { Phase } from '../status/phase.ts';
+import type { Phase } from '../status/fields/phase.ts';
 import {
   LEASE_LIMIT_SECONDS,
   type PromotionRequest,

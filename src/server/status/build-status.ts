@@ -4,7 +4,7 @@ import type { SourceKind } from '../../base/model/position.ts';
 import { COMMIT, VERSION } from '../../base/version.ts';
 import { unavailableFigures } from './figures.ts';
 import { NO_THROUGHPUT, type Throughput } from './history.ts';
-import type { Phase } from './phase.ts';
+import type { Phase } from './fields/phase.ts';
 import type { Status } from './status.ts';
 
 type ServerField =

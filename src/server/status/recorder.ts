@@ -2,7 +2,7 @@ import { replyJson } from '../../base/http/reply.ts';
 import type { Logger } from '../../base/logger.ts';
 import { formatSeconds } from '../../base/util/units.ts';
 import type { Route } from '../http/routes.ts';
-import type { Verdict } from './assessment.ts';
+import type { Verdict } from './fields/assessment.ts';
 import { isLagKnown } from './figures.ts';
 import { History, type Throughput, type Traffic } from './history.ts';
 import type { Status } from './status.ts';

@@ -1,7 +1,7 @@
-import { hasOutcome } from './failback-text.ts';
-import { isRehearsalOpen } from './rehearsal-status.ts';
+import { hasOutcome } from './text/failback-text.ts';
+import { isRehearsalOpen } from './fields/rehearsal-status.ts';
 import type { Status } from './status.ts';
-import { activeSwitchover } from './switchover-text.ts';
+import { activeSwitchover } from './text/switchover-text.ts';
 
 /**
  * Where the pair stands, as far as this instance knows.

@@ -2,18 +2,18 @@ import type { ModeName } from '../../base/model/configuration.ts';
 import type { NameProblem } from '../../base/net/resolver.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
-import type { Verdict } from './assessment.ts';
-import type { AuditStatus } from './audit-status.ts';
-import type { HaStatus } from './ha-status.ts';
+import type { Verdict } from './fields/assessment.ts';
+import type { AuditStatus } from './fields/audit-status.ts';
+import type { HaStatus } from './fields/ha-status.ts';
 import type { Throughput } from './history.ts';
-import type { MemberLists } from './member-list.ts';
-import type { OldSourceStatus } from './old-source-status.ts';
-import type { Overview } from './overview-types.ts';
-import type { Phase, Progress } from './phase.ts';
-import type { RehearsalStatus, UndoStatus } from './rehearsal-status.ts';
-import type { SourceSections, SourceStatus } from './source-status.ts';
-import type { Stall } from './stall.ts';
-import type { SwitchoverStatus } from './switchover-status.ts';
+import type { MemberLists } from './fields/member-list.ts';
+import type { OldSourceStatus } from './fields/old-source-status.ts';
+import type { Overview } from './overview/types.ts';
+import type { Phase, Progress } from './fields/phase.ts';
+import type { RehearsalStatus, UndoStatus } from './fields/rehearsal-status.ts';
+import type { SourceSections, SourceStatus } from './fields/source-status.ts';
+import type { Stall } from './progress/stall.ts';
+import type { SwitchoverStatus } from './fields/switchover-status.ts';
 
 /*
  * The JSON of /status, from which the `status` command, the page and most metrics are derived. Its

@@ -19,8 +19,8 @@ import type {
 } from '../../mirror/source/stream.ts';
 import { mayBeReplicated } from '../../mirror/source/write-scope.ts';
 import { hasV2Keys, V2Keys } from '../../preflight/v2-keys.ts';
-import type { SourceProgress, SourceStats } from '../../server/status/source-stats.ts';
-import type { SourceSections } from '../../server/status/source-status.ts';
+import type { SourceProgress, SourceStats } from '../../server/status/fields/source-stats.ts';
+import type { SourceSections } from '../../server/status/fields/source-status.ts';
 import { LogSpace } from '../../storage/data-dir/log-space.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { AmbiguityResolver } from './entries/ambiguity-resolver.ts';

@@ -20,7 +20,7 @@ import { findWorkingEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
 import { checkV2Keys } from '../../preflight/members.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
-import { serversOfSource } from '../../server/status/certificate-watch.ts';
+import { serversOfSource } from '../../server/status/probes/certificate-watch.ts';
 import { identifyByClientUrls } from './open-watch.ts';
 import { watchBugsOf } from './watch-bugs.ts';
 

@@ -12,13 +12,17 @@ import type {
   SourceStream,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
-import { PolledProgress } from '../../server/status/polled-progress.ts';
-import type { Backlog, SourceProgress, SourceStats } from '../../server/status/source-stats.ts';
+import { PolledProgress } from '../../server/status/progress/polled-progress.ts';
+import type {
+  Backlog,
+  SourceProgress,
+  SourceStats,
+} from '../../server/status/fields/source-stats.ts';
 import {
   type SourceSections,
   type SourceStatus,
   singlePeer,
-} from '../../server/status/source-status.ts';
+} from '../../server/status/fields/source-status.ts';
 import { evaluateRevision } from './entry-codec.ts';
 import type { RevisionEntry } from './entry-log.ts';
 import { LeaseAuthPoller } from './lease-auth-poller.ts';

@@ -1,4 +1,4 @@
-import { ProgressTracker } from '../../server/status/progress-tracker.ts';
+import { ProgressTracker } from '../../server/status/progress/progress-tracker.ts';
 
 /**
  * Decay factor of the peak rate per ping. At one ping per second, the rate halves in about an hour.

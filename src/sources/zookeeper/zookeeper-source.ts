@@ -15,12 +15,16 @@ import type {
   SourceStream,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
-import type { Backlog, SourceProgress, SourceStats } from '../../server/status/source-stats.ts';
+import type {
+  Backlog,
+  SourceProgress,
+  SourceStats,
+} from '../../server/status/fields/source-stats.ts';
 import {
   type SourceSections,
   type SourceStatus,
   singlePeer,
-} from '../../server/status/source-status.ts';
+} from '../../server/status/fields/source-status.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
 import { TooManyKeys } from '../../storage/state/live-key-reader.ts';
 import type { State } from '../../storage/state/state.ts';

@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test } from 'vitest';
-import { authenticateAt } from '../../../src/cli/check-logins.ts';
+import { authenticateAt } from '../../../src/cli/check/logins.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { DEAD, fakeMember } from './fake-member.ts';

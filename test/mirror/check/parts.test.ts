@@ -7,8 +7,8 @@ import {
 } from '../../../src/base/model/bytes.ts';
 import type { AuthState, Role, User } from '../../../src/base/model/changes.ts';
 import { KeyFilter } from '../../../src/base/model/key-filter.ts';
-import { checkJson, checkText, exitCodeOf } from '../../../src/cli/check-report.ts';
-import { confirmedIndexProbe } from '../../../src/cli/check-run.ts';
+import { checkJson, checkText, exitCodeOf } from '../../../src/cli/check/report.ts';
+import { confirmedIndexProbe } from '../../../src/cli/check/run.ts';
 import { authDifferences } from '../../../src/mirror/check/auth.ts';
 import { type Authenticate, compareLogins } from '../../../src/mirror/check/logins.ts';
 import { Pace } from '../../../src/mirror/check/pace.ts';

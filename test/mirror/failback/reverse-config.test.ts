@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
-import { nextSteps } from '../../../src/cli/failback-next-steps.ts';
+import { nextSteps } from '../../../src/cli/failback/next-steps.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { loadConfig, loadLogin, loadSettings } from '../../../src/config/load.ts';
 import { writeReverseFiles } from '../../../src/mirror/failback/reverse-files.ts';

@@ -3,7 +3,7 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { Command } from 'commander';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { promoteCommand } from '../../../src/cli/promote.ts';
+import { promoteCommand } from '../../../src/cli/promote/promote.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { buildStatus } from '../../../src/server/status/build-status.ts';

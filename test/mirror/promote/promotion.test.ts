@@ -6,7 +6,7 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../../src/checkpoint/types.ts';
-import { promotionText } from '../../../src/cli/promote-report.ts';
+import { promotionText } from '../../../src/cli/promote/report.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import { toLong } from '../../../src/etcd/client/int64.ts';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { promotionText, statusToReport } from '../../../src/cli/promote-report.ts';
+import { promotionText, statusToReport } from '../../../src/cli/promote/report.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 
 const DONE: PromotionStatus = {

@@ -9,7 +9,7 @@ import type {
   SourceStream,
 } from '../../../src/mirror/source/stream.ts';
 import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
-import type { SourceStats } from '../../../src/server/status/source-stats.ts';
+import type { SourceStats } from '../../../src/server/status/fields/source-stats.ts';
 
 export const NOOP_CLUSTER = 0x900bn;
 

@@ -5,7 +5,7 @@ import type { Logger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
 import { readFileExpiries } from '../../../src/base/tls/certificate-expiry.ts';
 import { loadConfig } from '../../../src/config/load.ts';
-import { CertificateWatch } from '../../../src/server/status/certificate-watch.ts';
+import { CertificateWatch } from '../../../src/server/status/probes/certificate-watch.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 
 const DAY_MS = 86_400_000;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import type { Status } from '../../../src/server/status/status.ts';
-import { formatStatus } from '../../../src/server/status/status-text.ts';
-import { VerdictTracker } from '../../../src/server/status/verdict.ts';
+import { formatStatus } from '../../../src/server/status/text/status-text.ts';
+import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
 import { RECORDED_STATES, type RecordedState, recorded } from './recorded-states.ts';
 
 const [EAST, WEST] = ['east-0, east-1, east-2', 'west-0, west-1, west-2'];

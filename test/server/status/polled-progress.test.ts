@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
-import { CatchUp } from '../../../src/server/status/catch-up.ts';
-import { PolledProgress } from '../../../src/server/status/polled-progress.ts';
+import { CatchUp } from '../../../src/server/status/progress/catch-up.ts';
+import { PolledProgress } from '../../../src/server/status/progress/polled-progress.ts';
 
 /** Connects the local commit index, the leader's polled commit index and the catch-up tracker. */
 function setUp() {

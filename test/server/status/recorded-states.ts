@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs';
 import type { ModeName } from '../../../src/base/model/configuration.ts';
 import type { HistoryResponse } from '../../../src/server/status/history.ts';
-import { overviewOf } from '../../../src/server/status/overview.ts';
-import { withResolvedErrors } from '../../../src/server/status/resolved-errors.ts';
+import { overviewOf } from '../../../src/server/status/overview/overview.ts';
+import { withResolvedErrors } from '../../../src/server/status/verdict/resolved-errors.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 
 /* Responses of a real process, which test/server/overview.etcd.test.ts records. */

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { ReplicatedTime } from '../../../src/server/status/replicated-time.ts';
+import { ReplicatedTime } from '../../../src/server/status/progress/replicated-time.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { FOLLOWING } from './example-status.ts';
 

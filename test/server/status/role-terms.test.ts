@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { inRoles } from '../../../src/server/status/role-terms.ts';
+import { inRoles } from '../../../src/server/status/text/role-terms.ts';
 
 const MESSAGE = "The destination has the source's keys, but a source member is down.";
 

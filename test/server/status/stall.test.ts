@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { StallDetector, type StallSample } from '../../../src/server/status/stall.ts';
+import { StallDetector, type StallSample } from '../../../src/server/status/progress/stall.ts';
 
 /** Returns the seconds at which a stall begins or ends. */
 function changes(seconds: number, sampleAt: (second: number) => Partial<StallSample>): number[] {

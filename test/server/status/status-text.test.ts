@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
 import { formatBytes, formatCount } from '../../../src/base/util/units.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
-import { singlePeer } from '../../../src/server/status/source-status.ts';
+import { singlePeer } from '../../../src/server/status/fields/source-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { formatStatus, formatStatusLine } from '../../../src/server/status/status-text.ts';
+import { formatStatus, formatStatusLine } from '../../../src/server/status/text/status-text.ts';
 import { FOLLOWING } from './example-status.ts';
 
 const EMPTY = buildStatus('replicating', 7, [], undefined);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { formatStatus } from '../../../src/server/status/status-text.ts';
-import type { SwitchoverAttempt } from '../../../src/server/status/switchover-status.ts';
-import { VerdictTracker } from '../../../src/server/status/verdict.ts';
+import { formatStatus } from '../../../src/server/status/text/status-text.ts';
+import type { SwitchoverAttempt } from '../../../src/server/status/fields/switchover-status.ts';
+import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
 import { FOLLOWING } from './example-status.ts';
 
 const STARTED = '2026-01-01T03:00:00.000Z';

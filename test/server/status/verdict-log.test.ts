@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { Logger } from '../../../src/base/logger.ts';
 import { VerdictLog } from '../../../src/server/status/recorder.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { VerdictTracker } from '../../../src/server/status/verdict.ts';
+import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
 import { FOLLOWING } from './example-status.ts';
 
 const healthy = FOLLOWING;

@@ -2,9 +2,9 @@ import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
-import { PHASES } from '../../../src/server/status/phase.ts';
+import { PHASES } from '../../../src/server/status/fields/phase.ts';
 import type { Status } from '../../../src/server/status/status.ts';
-import { VerdictTracker } from '../../../src/server/status/verdict.ts';
+import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
 import { FOLLOWING } from './example-status.ts';
 
 const AT_MS = Date.parse('2026-01-01T03:00:00.000Z');

@@ -11,7 +11,7 @@ import {
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { afterEach, describe, expect, test, vi } from 'vitest';
-import { snapshotCommand } from '../../../src/cli/snapshot.ts';
+import { snapshotCommand } from '../../../src/cli/inspect/snapshot.ts';
 import { META_BYTES } from '../../../src/etcd/bbolt/meta.ts';
 import { RECEIVING_PREFIX } from '../../../src/storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../../src/storage/snapshot/snapshot-file.ts';

@@ -17,7 +17,7 @@ import type { Follower } from '../../../mirror/ha/follower.ts';
 import { HeldAuthFiles } from '../../../mirror/writer/auth/held-auth.ts';
 import { openRemote, type RunningSyncer } from '../../../server/admin-client.ts';
 import { type ClusterIds, requireSameClusters } from '../../../server/same-clusters.ts';
-import type { PassiveStatus } from '../../../server/status/ha-status.ts';
+import type { PassiveStatus } from '../../../server/status/fields/ha-status.ts';
 import type { SettledEntries } from '../../../storage/data-dir/settled-readings.ts';
 import type { Storage } from '../../../storage/data-dir/storage.ts';
 import type { TimestampFile } from '../../../storage/data-dir/timestamp-file.ts';

@@ -1,0 +1,185 @@
+import type { Command } from 'commander';
+import { contextOf } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { WAIT_SECONDS } from '../../mirror/check/check.ts';
+import { planRepair } from '../../mirror/check/repair-plan.ts';
+import type { CheckReport } from '../../mirror/check/report.ts';
+import { scopeOf } from '../../mirror/check/scope.ts';
+import { compareWithSnapshot } from '../../mirror/check/snapshot-check.ts';
+import { openRunning } from '../../server/admin-client.ts';
+import { ActiveInstance } from '../service/active-instance.ts';
+import { alignEqualRevisions } from './equal-revisions.ts';
+import {
+  type CheckFlags,
+  checkOptionsFromFlags,
+  parsePercent,
+  standaloneFlag,
+  validateCheckFlags,
+} from './flags.ts';
+import { readLogins } from './logins.ts';
+import { applyRepair, requireRepairAccess } from './repair.ts';
+import { checkJson, checkText, exitCodeOf, type RepairOutcome } from './report.ts';
+import { CheckResumeFile } from './resume-file.ts';
+import { type CommonCheckOptions, checkSource } from './run.ts';
+import { withSnapshot } from './snapshot.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
+import { openDestination } from '../destination.ts';
+import { loadKeyConfig } from '../options/load-config.ts';
+import { runnable } from '../terminal/runnable.ts';
+import { inCurrentDirection } from '../stored-direction.ts';
+
+/**
+ * The most differences that --repair fixes in one run. Beyond that, a new bootstrap is the better
+ * fix.
+ */
+const MAX_REPAIRED = 100_000;
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer check --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379
+  etcd-syncer check --config=/etc/etcd-syncer/config.yaml --sample=5 --max-rate=20000 --json
+  etcd-syncer check --config=/etc/etcd-syncer/config.yaml --only-prefix=/registry/secrets/ --no-auth
+  etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair         # show the repair plan
+  etcd-syncer check --config=/etc/etcd-syncer/config.yaml --repair --yes   # apply it
+
+With --data-dir or --config, or with no flag beside the service, it uses the service's key filter. The destination
+is compared with the source as of the last checkpoint, so a clean result says nothing about lag. With --mode=replica both
+sides are compared at the same revision, and --repair and --snapshot do not apply.
+
+Exit code 0: no differences, or none after the repair; 1: differences found; 3: the check was inconclusive, or
+replication has stopped.`;
+
+export function checkCommand(parent: Command): void {
+  addOptions(parent.command('check'), 'check')
+    .description('compare the destination with the source at corresponding revisions')
+    .option('--only-prefix <prefix>', 'compare only the source keys under this prefix', '')
+    .option('--keys-only', 'compare key names and their leases, but not values')
+    .option(
+      '--sample <percent>',
+      'compare only this percentage of the values and TTLs',
+      parsePercent,
+      100,
+    )
+    .option('--seed <n>', 'seed for --sample; the same seed selects the same keys', parseCount, 1)
+    .option(
+      '--max-rate <n>',
+      'maximum keys per second to read from each side; 0 = no limit',
+      parseCount,
+      0,
+    )
+    .option(
+      '--max-load <percent>',
+      'maximum percentage of time spent reading each side; slower responses mean longer pauses',
+      parsePercent,
+      100,
+    )
+    .option(
+      '--max-lag <seconds>',
+      'pause while replication lags by more than this; 0 = never pause',
+      parseCount,
+      0,
+    )
+    .option('--logins <file>', 'test each `user:password` line of this file on both sides')
+    .option(
+      '--resume <file>',
+      'save progress to this file, and resume from it after an interruption',
+    )
+    .option('--limit <n>', 'maximum number of differences to list; all are counted', parseCount, 20)
+    .option(
+      '--wait <seconds>',
+      'how long to wait for a usable pair of revisions, and for changes in flight',
+      parseCount,
+      WAIT_SECONDS,
+    )
+    .addOption(
+      standaloneFlag(
+        '--no-leases',
+        'noLeases',
+        'skip leases; the lease ID of each key is still compared',
+      ),
+    )
+    .addOption(standaloneFlag('--no-auth', 'noAuth', 'skip users and roles, as --auth=skip does'))
+    .option('--repair', 'show a plan for repairing the differences')
+    .option(
+      '--yes',
+      'with --repair: apply the plan through the running etcd-syncer, then check again',
+    )
+    .option(
+      '--snapshot <file>',
+      'compare with this snapshot of the source instead of the running source',
+    )
+    .option('--cluster-id <hex>', "with --snapshot: the source's cluster ID", parseClusterId)
+    .option('--json', 'print the result as a JSON object')
+    .addHelpText('after', EXAMPLES)
+    .action(async (options: Record<string, unknown> & CheckFlags) => {
+      const config = await inCurrentDirection(await loadKeyConfig(options));
+      const { report, repair } = await check(config, options);
+      process.stdout.write(
+        options.json === true
+          ? checkJson(report, options.limit, repair)
+          : runnable(checkText(report, options.limit, repair)),
+      );
+      process.exitCode = exitCodeOf(report);
+    });
+}
+
+interface CheckOutcome {
+  readonly report: CheckReport;
+  readonly repair?: RepairOutcome;
+}
+
+async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
+  const options = checkOptionsFromFlags(config, flags);
+  validateCheckFlags(config, flags, scopeOf(options.filter, options.onlyPrefix).source.length > 0);
+  const logger = stderrLogger(config);
+  const signal = interruptSignal('interrupted before the comparison was complete');
+  using access = await openDestination(contextOf(config, logger));
+  try {
+    const common = {
+      ...options,
+      destination: access.client,
+      ...(config.mode === 'replica' && { align: alignEqualRevisions }),
+      limit: flags.repair === true ? MAX_REPAIRED : flags.limit,
+      logger,
+      signal,
+    };
+    const { snapshot, clusterId } = flags;
+    if (snapshot === undefined || clusterId === undefined) {
+      return await checkAndRepair(config, flags, common);
+    }
+    const dataDir = config.dataDir.path;
+    return await withSnapshot(snapshot, { clusterId, dataDir, signal }, async contents => ({
+      report: await compareWithSnapshot({ ...common, clusterId, contents }),
+    }));
+  } catch (error) {
+    // An aborted timer throws its own error; report the signal's reason instead.
+    signal.throwIfAborted();
+    throw error;
+  }
+}
+
+/**
+ * Compares, repairs if requested, and compares again. The last comparison determines the result.
+ */
+async function checkAndRepair(
+  config: Config,
+  flags: CheckFlags,
+  common: CommonCheckOptions,
+): Promise<CheckOutcome> {
+  using running = new ActiveInstance(await openRunning(config, common.logger), common.logger);
+  // Fail now rather than after reading both clusters.
+  if (flags.yes === true) await requireRepairAccess(running);
+  const logins = flags.logins === undefined ? [] : await readLogins(flags.logins);
+  const resumeFile =
+    flags.resume === undefined ? undefined : new CheckResumeFile(flags.resume, config, flags);
+  const inputs = { config, flags, running, logins };
+  const found = await checkSource({ ...inputs, resumeFile }, common);
+  if (flags.repair !== true) return { report: found };
+  const plan = planRepair(found.first);
+  const unapplied = { found, plan, done: undefined };
+  if (flags.yes !== true || plan.length === 0) return { report: found, repair: unapplied };
+  const done = await applyRepair(running, found.clusterId, plan, common);
+  const report = await checkSource({ ...inputs, resumeFile: undefined }, common);
+  return { report, repair: { ...unapplied, done } };
+}

@@ -1,0 +1,62 @@
+import { readFile, stat } from 'node:fs/promises';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { Authenticate, Login } from '../../mirror/check/logins.ts';
+
+/*
+ * Support for `check --logins`, which tries known credentials at both clusters. etcd's API does not
+ * reveal password hashes, so logging in is the only way to verify that a password was replicated.
+ */
+
+const MAX_FILE_BYTES = 1024 * 1024;
+const LOGIN_REJECTED: ReadonlySet<ErrorCode> = new Set([
+  'SOURCE_UNAUTHORISED',
+  'DEST_UNAUTHORISED',
+]);
+
+/**
+ * Reads one `user:password` per line, skipping empty lines and lines that start with #. Throws
+ * CONFIG_FILE, and never quotes the file's contents.
+ */
+export async function readLogins(path: string): Promise<readonly Login[]> {
+  let text: string;
+  try {
+    if ((await stat(path)).size > MAX_FILE_BYTES) throw new Error('the file is larger than 1 MiB');
+    text = await readFile(path, 'utf8');
+  } catch (error) {
+    throw new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
+  }
+  const logins: Login[] = [];
+  for (const [i, line] of text.split(/\r?\n/).entries()) {
+    if (line === '' || line.startsWith('#')) continue;
+    const colon = line.indexOf(':');
+    if (colon < 1)
+      throw new SyncerError(
+        'CONFIG_FILE',
+        `${path}: line ${i + 1} is not in the form user:password`,
+      );
+    logins.push({ user: line.slice(0, colon), password: line.slice(colon + 1) });
+  }
+  return logins;
+}
+
+/**
+ * Returns a function that tests a login. It uses a separate client each time, so that `client`
+ * stays logged in as its own user.
+ */
+export function authenticateAt(client: EtcdClient): Authenticate {
+  return async ({ user, password }) => {
+    using userClient = client.as(user, password);
+    const { endpoint } = userClient;
+    try {
+      return (await userClient.isAuthEnabled()) ? 'logs in' : 'off';
+    } catch (error) {
+      if (error instanceof SyncerError && LOGIN_REJECTED.has(error.code)) return 'refused';
+      // The failed attempt made `userClient` move to another endpoint. Move `client` too, because a
+      // retry derives a new client from it and would otherwise hit the same endpoint.
+      if (userClient.endpoint !== endpoint) client.failOver(endpoint);
+      throw error;
+    }
+  };
+}

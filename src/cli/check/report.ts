@@ -1,0 +1,243 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import { REPAIR_ACTIONS, type RepairStep } from '../../mirror/check/repair-plan.ts';
+import type { RepairResponse } from '../../mirror/check/repair-route.ts';
+import { type CheckReport, resultOf, STALE_MESSAGE } from '../../mirror/check/report.ts';
+import type { Difference } from '../../mirror/check/types.ts';
+import { escaped } from '../inspect/snapshot-report.ts';
+
+/*
+ * Formats the result of `check`. "Stale" means that the source was ahead and the destination made
+ * no progress during the check. `kind` is set only for a ZooKeeper source.
+ */
+
+const EXIT_CODES = { equal: 0, different: 1, unknown: 3 };
+
+/**
+ * The comparison before a repair (`found`), the plan made from it, and the result of applying the
+ * plan.
+ */
+export interface RepairOutcome {
+  readonly found: CheckReport;
+  readonly plan: readonly RepairStep[];
+  /** Undefined if the plan was not applied. */
+  readonly done: RepairResponse | undefined;
+}
+
+/**
+ * Returns 0 if the clusters are equal and 1 if they differ. Returns 3 (unknown) if every difference
+ * may be a change in flight, or if replication has stopped.
+ */
+export function exitCodeOf(report: CheckReport): number {
+  return EXIT_CODES[resultOf(report)];
+}
+
+/**
+ * Formats the report for --json. IDs are hex strings, bytes are escaped, and revisions are decimal
+ * strings.
+ */
+export function checkJson(report: CheckReport, limit: number, repair?: RepairOutcome): string {
+  const { clusterId, pairs, sourceRevision, first, firstUnsettled, total, counts } = report;
+  const { keys, values, leases, users, roles } = report;
+  const object = {
+    result: resultOf(report),
+    cluster_id: clusterId.toString(16),
+    pairs: pairs.map(pair => ({
+      index: String(pair.index),
+      source_revision: String(pair.sourceRevision),
+      destination_revision: String(pair.destinationRevision),
+    })),
+    source_revision: String(sourceRevision),
+    stale: report.isStale,
+    compared: { keys, values, leases, users, roles, logins: report.logins },
+    foreign: {
+      keys: report.foreignKeys,
+      leases: report.foreignLeases,
+      users: report.foreignUsers.map(escaped),
+      roles: report.foreignRoles.map(escaped),
+    },
+    unknown_keys: report.unknownKeys,
+    differences: total,
+    by_kind: counts,
+    first: first.slice(0, limit).map(escapeDifference),
+    unsettled: report.unsettled,
+    first_unsettled: firstUnsettled.slice(0, limit).map(escapeDifference),
+    seconds: Number(report.seconds.toFixed(3)),
+    ...(repair === undefined ? {} : { repair: repairJson(repair, limit) }),
+  };
+  return `${JSON.stringify(object, null, 2)}\n`;
+}
+
+function repairJson({ found, plan, done }: RepairOutcome, limit: number): unknown {
+  return {
+    found: found.total,
+    found_by_kind: found.counts,
+    planned: Object.fromEntries(countByAction(plan)),
+    first: plan
+      .slice(0, limit)
+      .map(({ action, subject }) => ({ action, subject: escaped(subject) })),
+    ...(done === undefined ? {} : { done }),
+  };
+}
+
+function countByAction(plan: readonly RepairStep[]): [string, number][] {
+  return REPAIR_ACTIONS.map((action): [string, number] => [
+    action,
+    plan.filter(step => step.action === action).length,
+  ]).filter(([, count]) => count > 0);
+}
+
+function escapeDifference({
+  kind,
+  subject,
+  source,
+  destination,
+}: Difference): Record<string, string> {
+  return {
+    kind,
+    subject: escaped(subject),
+    source: escaped(source),
+    destination: escaped(destination),
+  };
+}
+
+/**
+ * Formats the report as text. After a repair it shows the first comparison, the repair, and the
+ * second comparison.
+ */
+export function checkText(report: CheckReport, limit: number, repair?: RepairOutcome): string {
+  const lines =
+    repair?.done === undefined
+      ? [...reportLines(report, limit), ...(repair === undefined ? [] : planLines(repair, limit))]
+      : [
+          ...reportLines(repair.found, limit),
+          ...planLines(repair, limit),
+          ...doneLines(repair.done),
+          'Checked again:',
+          ...reportLines(report, limit),
+        ];
+  return `${lines.join('\n')}\n`;
+}
+
+function planLines({ found, plan, done }: RepairOutcome, limit: number): string[] {
+  if (found.total === 0) return ['There is nothing to repair.'];
+  const lines = [
+    `Repair plan: ${countByAction(plan)
+      .map(([action, count]) => `${count} ${action}`)
+      .join(', ')}.`,
+    ...plan.slice(0, limit).map(({ action, subject }) => `  ${action}  ${escaped(subject)}`),
+  ];
+  if (plan.length > limit) lines.push(`  and ${plan.length - limit} more (--limit)`);
+  if (found.total > found.first.length) {
+    lines.push(
+      `The plan covers only the first ${found.first.length} differences. Run the command again for the rest.`,
+    );
+  }
+  if (done === undefined)
+    lines.push('Nothing was written. Add --yes to have the running etcd-syncer apply this plan.');
+  return lines;
+}
+
+function doneLines(done: RepairResponse): string[] {
+  const { puts, deletes, leases_granted, leases_renewed, leases_revoked, auth, right, kept } = done;
+  const lines = [
+    `Repaired: ${puts} puts, ${deletes} deletes, leases: ${leases_granted} granted, ${leases_renewed} renewed, ${leases_revoked} revoked; ${auth} user and role changes.`,
+  ];
+  if (right > 0) lines.push(`${right} were already correct.`);
+  if (kept > 0)
+    lines.push(
+      `${kept} were left unchanged, because etcd-syncer does not own them or cannot safely change them.`,
+    );
+  return lines;
+}
+
+function foreignLines(what: string, names: readonly ByteString[], limit: number): string[] {
+  if (names.length === 0) return [];
+  const more = names.length > limit ? ` and ${names.length - limit} more` : '';
+  const shownNames = names.slice(0, limit).map(escaped).join(', ');
+  return [
+    `These ${what} exist only at the destination: ${shownNames}${more}. Delete any that neither you nor another tenant needs.`,
+  ];
+}
+
+function reportLines(report: CheckReport, limit: number): string[] {
+  const { keys, values, leases, users, roles, seconds, total, unsettled } = report;
+  const { foreignKeys, foreignLeases, foreignUsers, foreignRoles } = report;
+  const lines = [
+    ...pairLines(report),
+    `Compared ${formatCountOf(keys, 'key')}, ${formatCountOf(values, 'value')}, ${formatCountOf(leases, 'lease')}, ${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} in ${seconds.toFixed(1)} s.`,
+  ];
+  if (report.logins > 0)
+    lines.push(`${formatCountOf(report.logins, 'user')} logged in at the source.`);
+  if (foreignKeys + foreignLeases > 0) {
+    lines.push(
+      `${formatCountOf(foreignKeys, 'key')} and ${formatCountOf(foreignLeases, 'lease')} exist only at the destination, which is allowed.`,
+    );
+  }
+  lines.push(
+    ...foreignLines('users', foreignUsers, limit),
+    ...foreignLines('roles', foreignRoles, limit),
+  );
+  if (report.unknownKeys > 0) {
+    const why =
+      report.kind === undefined
+        ? "changed between that revision and the snapshot's"
+        : 'kept changing during the check, or was attached to a lease by an unknown writer';
+    lines.push(
+      `${formatCountOf(report.unknownKeys, 'more key')} could not be compared: each ${why}.`,
+    );
+  }
+  if (total === 0 && unsettled === 0) {
+    lines.push(report.isStale ? 'No differences up to that point.' : 'No differences.');
+  }
+  if (total > 0) {
+    lines.push(`${formatCountOf(total, 'difference')}: ${kindsText(report)}.`);
+    lines.push(...differenceLines(report.first.slice(0, limit), total));
+  }
+  if (unsettled > 0) {
+    lines.push(
+      `${formatCountOf(unsettled, 'more difference')} may be changes in flight: the destination was not seen to catch up with the source.`,
+      ...differenceLines(report.firstUnsettled.slice(0, limit), unsettled),
+    );
+  }
+  if (report.isStale)
+    lines.push(
+      `The destination is not up to date: ${STALE_MESSAGE}. Check that \`etcd-syncer run\` is still replicating.`,
+    );
+  return lines;
+}
+
+function pairLines({ kind, pairs, sourceRevision }: CheckReport): string[] {
+  if (kind !== undefined) {
+    return pairs.map(
+      ({ index, destinationRevision }) =>
+        `ZooKeeper transaction 0x${index.toString(16)}, destination revision ${destinationRevision}.`,
+    );
+  }
+  const lines = pairs.map(
+    (pair, i) =>
+      `${i === 0 ? 'Source' : 'After a compaction: source'} revision ${pair.sourceRevision}${pair.index === 0 ? '' : ` (entry ${pair.index})`}, destination revision ${pair.destinationRevision}.`,
+  );
+  const ahead = sourceRevision - (pairs.at(-1)?.sourceRevision ?? 0);
+  if (ahead > 0)
+    lines.push(
+      `The source, or its snapshot, is ${formatCountOf(ahead, 'revision')} ahead of that.`,
+    );
+  return lines;
+}
+
+function kindsText({ counts }: CheckReport): string {
+  return Object.entries(counts)
+    .filter(([, count]) => count > 0)
+    .map(([kind, count]) => `${count} ${kind}`)
+    .join(', ');
+}
+
+function differenceLines(first: readonly Difference[], total: number): string[] {
+  const lines = first.map(difference => {
+    const { kind, subject, source, destination } = escapeDifference(difference);
+    return `  ${kind}  ${subject}  source: ${source}; destination: ${destination}`;
+  });
+  if (total > first.length) lines.push(`  and ${total - first.length} more (--limit)`);
+  return lines;
+}

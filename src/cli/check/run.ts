@@ -1,0 +1,161 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { contextOf } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import { Check, type CheckOptions } from '../../mirror/check/check.ts';
+import type { Login } from '../../mirror/check/logins.ts';
+import type { CheckReport } from '../../mirror/check/report.ts';
+import { hasV2Keys, v2KeysSkippedError } from '../../preflight/v2-keys.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import { checkWithEnsemble } from '../../sources/zookeeper/check/ensemble-check.ts';
+import type { CheckFlags } from './flags.ts';
+import { authenticateAt } from './logins.ts';
+import type { CheckResumeFile } from './resume-file.ts';
+import { ProgressBar } from '../terminal/progress-bar.ts';
+import { fetchStatus } from '../inspect/status.ts';
+
+const LOG_EVERY_MS = 10_000;
+const LAG_POLL_MS = 1_000;
+
+/** The check options that do not depend on the source or on the running etcd-syncer. */
+export type CommonCheckOptions = Omit<
+  CheckOptions,
+  'source' | 'confirmedIndex' | 'logins' | 'from'
+>;
+
+/** The inputs for one comparison with a running source. */
+interface SourceCheck {
+  readonly config: Config;
+  readonly flags: CheckFlags;
+  readonly running: RunningSyncer;
+  readonly logins: readonly Login[];
+  /** The file that records the check's progress, for --resume. */
+  readonly resumeFile: CheckResumeFile | undefined;
+}
+
+/**
+ * Compares the destination with the running source, showing progress as a bar on a terminal and as
+ * log lines otherwise.
+ */
+export async function checkSource(
+  inputs: SourceCheck,
+  common: CommonCheckOptions,
+): Promise<CheckReport> {
+  const { config, flags, running, logins, resumeFile } = inputs;
+  const probes = {
+    isBehind: lagProbe(running, flags.maxLag),
+    confirmedIndex: confirmedIndexProbe(running, common.logger),
+  };
+  if (config.source === 'zookeeper')
+    return await checkWithEnsemble(config, { ...common, ...probes });
+  const from = await resumeFile?.read();
+  using source = await openSourceClient(contextOf(config, common.logger), { usesHttp2: true });
+  const [sourceLogin, destinationLogin] = [
+    authenticateAt(source),
+    authenticateAt(common.destination),
+  ];
+  const run = new Check({
+    ...common,
+    ...probes,
+    withTotal: true,
+    source,
+    from,
+    logins:
+      logins.length === 0
+        ? undefined
+        : { list: logins, source: sourceLogin, destination: destinationLogin },
+  });
+  const report = await withProgress(run, common.logger, async () => {
+    await using _ = resumeFile?.autosave(
+      () => run.mark,
+      ({ code, message }) => common.logger.warn({ code }, message),
+    );
+    return await run.run();
+  });
+  await resumeFile?.remove();
+  if ((await hasV2Keys(config, common.logger, new AbortController().signal)) === true) {
+    const { code, message } = v2KeysSkippedError();
+    common.logger.warn({ code }, message);
+  }
+  return report;
+}
+
+async function withProgress<T>(run: Check, logger: Logger, work: () => Promise<T>): Promise<T> {
+  const logTimer = setInterval(() => logProgress(run, logger), LOG_EVERY_MS);
+  using _ = new ProgressBar(process.stderr, () => {
+    const { progress } = run;
+    return progress && { index: 0, writes: 0, ...progress };
+  });
+  try {
+    return await work();
+  } finally {
+    clearInterval(logTimer);
+  }
+}
+
+/**
+ * Returns a function that tests whether the running etcd-syncer lags by more than `maxSeconds`. It
+ * polls at most once a second, and returns false if no etcd-syncer is running.
+ */
+function lagProbe(running: RunningSyncer, maxSeconds: number): () => Promise<boolean> {
+  let polledMs = Number.NEGATIVE_INFINITY;
+  let isBehind = Promise.resolve(false);
+  return () => {
+    if (maxSeconds === 0) return isBehind;
+    if (performance.now() - polledMs > LAG_POLL_MS) {
+      polledMs = performance.now();
+      isBehind = lagOf(running).then(seconds => seconds > maxSeconds);
+    }
+    return isBehind;
+  };
+}
+
+async function lagOf(running: RunningSyncer): Promise<number> {
+  try {
+    return (await fetchStatus(running)).lag.seconds;
+  } catch (error) {
+    if (error instanceof SyncerError && error.code === 'STATUS_UNREACHABLE') return 0;
+    throw error;
+  }
+}
+
+/**
+ * Returns a function that asks the running etcd-syncer for its confirmed index: the last source
+ * entry that the destination has acknowledged. The function takes the source's and the
+ * destination's cluster IDs, and returns undefined if that process replicates between other
+ * clusters. A failure must not discard the findings so far, so it is logged once and also yields
+ * undefined.
+ */
+export function confirmedIndexProbe(
+  running: Pick<RunningSyncer, 'call'>,
+  logger: Logger,
+): CheckOptions['confirmedIndex'] {
+  let hasWarned = false;
+  return async (sourceId, destinationId) => {
+    try {
+      const { source, destination, positions } = await fetchStatus(running);
+      const isSameClusters =
+        source.cluster_id === sourceId.toString(16) &&
+        destination.cluster_id === destinationId.toString(16);
+      return isSameClusters ? positions.confirmed : undefined;
+    } catch (error) {
+      if (!(error instanceof SyncerError)) throw error;
+      const { code, message } = error;
+      if (!hasWarned)
+        logger.warn(
+          { code, reason: message },
+          'could not get the status of the running etcd-syncer',
+        );
+      hasWarned = true;
+      return undefined;
+    }
+  };
+}
+
+function logProgress(run: Check, logger: Logger): void {
+  const { progress } = run;
+  if (progress === undefined || process.stderr.isTTY) return;
+  const { step, done, total, seconds } = progress;
+  logger.info({ done, total, seconds: Math.round(seconds) }, step);
+}

@@ -1,0 +1,173 @@
+import { type Command, Option } from 'commander';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { FAILBACK_PATHS } from '../../replica/failback/routes.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import { hasFailedBack, hasOutcome } from '../../server/status/text/failback-text.ts';
+import type { Status } from '../../server/status/status.ts';
+import type {
+  FailbackCheck,
+  FailbackStatus,
+} from '../../server/status/fields/switchover-status.ts';
+import { printResult, stderrLogger } from '../terminal/command-io.ts';
+import { addOptions, configOf, parseCount, settingsOf } from '../options/command-options.ts';
+import { confirm } from '../terminal/confirm.ts';
+import { followFailback } from './follow.ts';
+import { type FailbackFlags, failBackMirror } from './mirror.ts';
+import { endText, planText } from './report.ts';
+import { adviseStart, isMirror, readService } from '../service/running-service.ts';
+import { findSimultaneous } from '../service/simultaneous.ts';
+import { fetchStatus } from '../inspect/status.ts';
+import {
+  describeActiveInstance,
+  givenOptions,
+  openTarget,
+  verifyTarget,
+} from '../service/target.ts';
+
+/*
+ * The `failback` command. In replica mode, the running etcd-syncer does the work, so a failback
+ * continues if this command is killed. Mirror mode is in failback-mirror.ts.
+ */
+
+/** Planning contacts every member of both clusters, each with a timeout of its own. */
+const PLAN_TIMEOUT_MS = 120_000;
+const EXIT_NOT_DONE = 3;
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer failback --dry-run --config=/etc/etcd-syncer/config.yaml    # check, and print the plan
+  etcd-syncer failback --config=/etc/etcd-syncer/config.yaml
+  etcd-syncer failback --abort --config=/etc/etcd-syncer/config.yaml      # roll back the one in progress
+
+Give it the service's usual options. The service reverses its direction by itself, with no edit and no restart. If it
+has stopped since the promotion, start it with --after-promote. If a failback is in progress, this command follows
+it, and it can be repeated at any point. In mirror mode, the command itself saves the old source, in --data-dir.
+
+Exit code 0: done, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back, with
+the reason in the output.`;
+
+/** The output of --json. */
+interface Result {
+  readonly outcome: 'ready' | 'not-ready' | FailbackStatus['step'];
+  readonly plan?: FailbackCheck;
+  readonly failback?: FailbackStatus;
+}
+
+export function failbackCommand(parent: Command): void {
+  addOptions(parent.command('failback'), 'run')
+    .description('after a promotion, save the old source and make it the standby')
+    .option('--dry-run', 'check both clusters and print the plan, without changing anything')
+    .option('--yes', 'do not ask for confirmation')
+    .option(
+      '--common-revision <revision>',
+      'the last revision that the standby received, if the promotion did not store it; later changes are saved as a list',
+      parseCount,
+    )
+    .addOption(
+      new Option('--abort', 'roll back the failback that is in progress').conflicts([
+        'dryRun',
+        'commonRevision',
+      ]),
+    )
+    .option('--json', 'print the result as a JSON object')
+    .addHelpText('after', EXAMPLES)
+    .action(async (flags: Record<string, unknown> & FailbackFlags) => {
+      const isDone = (await isMirror(flags))
+        ? await failBackMirror(settingsOf(flags), flags, () => readService(flags))
+        : await failBackReplica(flags);
+      if (!isDone) process.exitCode = EXIT_NOT_DONE;
+    });
+}
+
+async function failBackReplica(flags: Record<string, unknown> & FailbackFlags): Promise<boolean> {
+  const config = configOf(flags);
+  const logger = stderrLogger(config);
+  const given = givenOptions(flags);
+  using running = await openTarget(config, given, logger);
+  const status = await verifyTarget(running, config, given, logger).catch(adviseStart);
+  const latest = requireSupported(status);
+  const result: Result =
+    flags.abort !== true && hasFailedBack(status)
+      ? { outcome: 'completed', ...(latest && { failback: latest }) }
+      : await carryOut(running, latest, flags);
+  const { outcome, failback } = result;
+  printResult(flags, { url: running.url, ...result }, () =>
+    failback ? endText(failback, result.plan) : '',
+  );
+  const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
+  return wanted.includes(outcome);
+}
+
+/** Returns the process's latest failback, if it has had one. */
+function requireSupported({ mode, switchover, ha, version }: Status): FailbackStatus | undefined {
+  if (mode !== 'replica')
+    throw refused('the running etcd-syncer is in mirror mode: give this command the same options');
+  if (ha?.role === 'standby') throw refused(describeActiveInstance(ha));
+  if (switchover === undefined)
+    throw refused(
+      `the running etcd-syncer ${version} cannot fail back: upgrade it, and start it with --after-promote`,
+    );
+  return switchover.failback;
+}
+
+async function carryOut(
+  running: RunningSyncer,
+  latest: FailbackStatus | undefined,
+  flags: FailbackFlags,
+): Promise<Result> {
+  if (flags.abort === true)
+    return await resultOf(
+      running,
+      (await post(running, FAILBACK_PATHS.abort, {})) as FailbackStatus,
+    );
+  if (flags.dryRun === true) return await start(running, flags);
+  if (latest !== undefined && !hasOutcome(latest)) return await join(running, latest);
+  try {
+    return await start(running, flags);
+  } catch (error) {
+    const { code } = toSyncerError(error);
+    if (code !== 'FAILBACK_UNDER_WAY' && code !== 'FAILBACK_REFUSED') throw error;
+    const other = await findSimultaneous(running, error, {
+      busyCode: 'FAILBACK_UNDER_WAY',
+      check: () => post(running, FAILBACK_PATHS.check, {}),
+      attemptOf: status => status.switchover?.failback,
+      known: latest,
+    });
+    return await join(running, other);
+  }
+}
+
+async function join(running: RunningSyncer, failback: FailbackStatus): Promise<Result> {
+  process.stderr.write('A failback is already in progress: following it.\n');
+  return await resultOf(running, failback);
+}
+
+async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Result> {
+  const request = { common_revision: flags.commonRevision };
+  const plan = (await post(running, FAILBACK_PATHS.check, request)) as FailbackCheck;
+  const { old_source } = await fetchStatus(running);
+  (flags.json === true ? process.stderr : process.stdout).write(planText(plan, old_source));
+  if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
+  if (flags.dryRun === true) return { outcome: 'ready', plan };
+  const overwrite = plan.old_source.cluster_id;
+  await confirm(`Overwrite cluster ${overwrite}?`, flags);
+  process.stderr.write('The failback continues if you interrupt this command: see --abort.\n');
+  const begun = (await post(running, FAILBACK_PATHS.begin, {
+    ...request,
+    overwrite,
+  })) as FailbackStatus;
+  return { ...(await resultOf(running, begun)), plan };
+}
+
+async function resultOf(running: RunningSyncer, first: FailbackStatus): Promise<Result> {
+  const failback = await followFailback(running, first);
+  return { outcome: failback.step, failback };
+}
+
+function post(running: RunningSyncer, path: string, body: unknown): Promise<unknown> {
+  return running.call({ method: 'POST', path, body, asOperator: true, timeoutMs: PLAN_TIMEOUT_MS });
+}
+
+function refused(reason: string): SyncerError {
+  return new SyncerError('FAILBACK_REFUSED', reason);
+}

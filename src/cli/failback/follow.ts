@@ -1,0 +1,31 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import { describeFailbackStep, hasOutcome } from '../../server/status/text/failback-text.ts';
+import type { FailbackStatus } from '../../server/status/fields/switchover-status.ts';
+import { follow, type Output, type Polling, stepPrinter } from '../service/follow.ts';
+
+const POLLING: Polling = {
+  intervalMs: 200,
+  maxOutageMs: 0,
+  outageText: reason =>
+    `${reason}: the failback resumes when etcd-syncer starts; repeat this command to follow it`,
+};
+
+/** Prints each step of a failback from `first` on, and returns its final status. */
+export async function followFailback(
+  running: Pick<RunningSyncer, 'call'>,
+  first: FailbackStatus,
+  output: Output = process.stderr,
+): Promise<FailbackStatus> {
+  if (hasOutcome(first)) return first;
+  const show = stepPrinter(output);
+  show(describeFailbackStep(first));
+  return await follow(running, POLLING, status => {
+    const failback = status?.switchover?.failback;
+    if (failback?.started_at !== first.started_at)
+      throw new SyncerError('INTERRUPTED', 'etcd-syncer was restarted: see `etcd-syncer status`');
+    if (hasOutcome(failback)) return failback;
+    show(describeFailbackStep(failback));
+    return undefined;
+  });
+}

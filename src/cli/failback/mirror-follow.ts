@@ -1,0 +1,65 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { pause } from '../../base/util/pause.ts';
+import { readProgress } from '../../mirror/failback/failback.ts';
+import type { Pair } from '../../mirror/failback/pair.ts';
+import type { Status } from '../../server/status/status.ts';
+import { stepPrinter } from '../service/follow.ts';
+
+const POLL_MS = 250;
+/** A service polls the clusters every second. One that has not turned by then never will. */
+const TURN_MS = 15_000;
+/** Long enough for a source that wants its members connected for five seconds before it adds one. */
+const START_MS = 60_000;
+const IN_FLIGHT_MS = 3_000;
+
+/** Returns the status of the pair's running etcd-syncer, or undefined if none responds. */
+export type ReadService = () => Promise<Status | undefined>;
+
+/**
+ * Waits while the running etcd-syncer seeds the old source. Returns undefined once that is done, or
+ * else why it has not begun. Throws if the failback was aborted, or replication has stopped.
+ */
+export async function followReversal(
+  pair: Pair,
+  readService: ReadService,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const show = stepPrinter(process.stderr);
+  const startedMs = performance.now();
+  for (;;) {
+    const progress = await readProgress(pair).catch((error: unknown) => {
+      show(`waiting for the old source: ${errorText(error)}`);
+      return 'seeding';
+    });
+    if (progress === 'aborted')
+      throw new SyncerError('FAILBACK_FAILED', 'the failback was aborted');
+    const status = await readService();
+    const hasTurned = status?.direction?.source === pair.promoted.clusterId.toString(16);
+    if (progress === 'done' && (!hasTurned || status.phase === 'replicating')) return undefined;
+    if (status === undefined) return 'no etcd-syncer is running at --http-url';
+    const waitedMs = performance.now() - startedMs;
+    refuseUnsavedWrites(status, waitedMs);
+    if (!hasTurned && waitedMs > TURN_MS)
+      return `the running etcd-syncer ${status.version} has not reversed its direction`;
+    if (progress === 'waiting' && waitedMs > START_MS)
+      return `the reverse direction has not started: ${status.last_errors.at(-1)?.message ?? status.verdict?.text}`;
+    if (hasTurned) show(describeStep(status));
+    await pause(POLL_MS, signal);
+  }
+}
+
+/** The service keeps repeating this error. One from just after the save may predate it. */
+function refuseUnsavedWrites({ last_errors }: Status, waitedMs: number): void {
+  const code = 'FAILBACK_UNSAVED_WRITES';
+  const latest = last_errors.findLast(each => each.code === code);
+  if (latest !== undefined && Date.now() - Date.parse(latest.at) < waitedMs - IN_FLIGHT_MS)
+    throw new SyncerError(code, latest.message);
+}
+
+function describeStep({ phase, verdict }: Status): string {
+  if (verdict?.state === 'bad')
+    return `waiting, see \`etcd-syncer status\`${verdict.code ? ` (${verdict.code})` : ''}`;
+  return ['bootstrapping', 'catching-up'].includes(phase)
+    ? "copying the promoted cluster's data to the old source"
+    : 'reversing the direction';
+}

@@ -1,0 +1,110 @@
+import { resolve } from 'node:path';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { restoreOwnership } from '../../base/util/files.ts';
+import { printable } from '../../base/util/printable.ts';
+import { contextOf } from '../../config/context.ts';
+import type { LoadedConfig } from '../../config/load.ts';
+import { requireEndpoints } from '../../config/required.ts';
+import { abortFailback } from '../../mirror/failback/abort.ts';
+import {
+  type MirrorFailbackPlan,
+  planFailback,
+  prepareOldSource,
+} from '../../mirror/failback/failback.ts';
+import { type Pair, withPair } from '../../mirror/failback/pair.ts';
+import { writeReverseFiles } from '../../mirror/failback/reverse-files.ts';
+import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import { confirm } from '../terminal/confirm.ts';
+import { followReversal, type ReadService } from './mirror-follow.ts';
+import { LAST_STEPS, nextSteps } from './next-steps.ts';
+import {
+  type MirrorFailbackResult,
+  mirrorAbortText,
+  mirrorEndText,
+  mirrorPlanText,
+} from './report.ts';
+import { completeConfig } from '../options/load-config.ts';
+import { runnable } from '../terminal/runnable.ts';
+import { sourceOf } from '../sources.ts';
+
+export interface FailbackFlags {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly abort?: boolean;
+  readonly commonRevision?: number;
+  readonly json?: boolean;
+}
+
+/** Runs `failback` in mirror mode, in this process. Returns false if there are blockers. */
+export async function failBackMirror(
+  loaded: LoadedConfig,
+  flags: FailbackFlags,
+  readService: ReadService,
+): Promise<boolean> {
+  if (loaded.config.source === 'zookeeper')
+    throw new SyncerError('FAILBACK_REFUSED', 'nothing can be replicated back to ZooKeeper');
+  requireEndpoints('source', loaded.config);
+  requireEndpoints('dest', loaded.config);
+  const config = await completeConfig(loaded.config);
+  const context = contextOf(config, stderrLogger(config));
+  if (flags.abort === true) {
+    const oldSource = (await abortFailback(context)).toString(16);
+    printResult(flags, { outcome: 'rolled-back' }, () => mirrorAbortText(oldSource));
+    return true;
+  }
+  const result = await withPair(context, pair =>
+    carryOut(pair, { ...loaded, config }, flags, readService),
+  );
+  printResult(flags, result, () => (result.outcome === 'prepared' ? mirrorEndText(result) : ''));
+  return result.outcome !== 'not-ready';
+}
+
+async function carryOut(
+  pair: Pair,
+  loaded: LoadedConfig,
+  flags: FailbackFlags,
+  readService: ReadService,
+): Promise<MirrorFailbackResult> {
+  const { preflight } = sourceOf(loaded.config);
+  const signal = interruptSignal('the command was interrupted: repeat it to continue the failback');
+  const { commonRevision } = flags;
+  const service = await readService();
+  // This command has its own connections, and could take the third cluster for one of the pair.
+  if (service?.config_error !== undefined)
+    throw new SyncerError('CONFIG_INVALID', `${service.config_error}, and restart etcd-syncer`);
+  const plan = await planFailback(pair, { preflight, commonRevision, signal });
+  signal.throwIfAborted();
+  const output = flags.json === true ? process.stderr : process.stdout;
+  output.write(runnable(mirrorPlanText(plan, service?.old_source)));
+  if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
+  if (flags.dryRun === true) return { outcome: 'ready', plan };
+  if (!plan.already_prepared)
+    await confirm(`Overwrite cluster ${plan.old_source.cluster_id}?`, flags);
+  const prepared = await prepare(pair, plan, loaded, signal);
+  const obstacle = await followReversal(pair, readService, signal);
+  if (obstacle === undefined) return { ...prepared, reversed: true, next_steps: LAST_STEPS };
+  process.stderr.write(
+    `The old source is not being overwritten yet, because ${printable(obstacle)}.\n`,
+  );
+  // Only a release from before the verdict's conditions has to be restarted with other options.
+  const isOlder = service !== undefined && service.conditions === undefined;
+  const steps = nextSteps(loaded, isOlder ? prepared.files : undefined, process.env);
+  return { ...prepared, reversed: false, next_steps: steps };
+}
+
+async function prepare(
+  pair: Pair,
+  plan: MirrorFailbackPlan,
+  loaded: LoadedConfig,
+  signal: AbortSignal,
+): Promise<MirrorFailbackResult> {
+  const { dataDir } = loaded.config;
+  try {
+    const saved = plan.already_prepared ? undefined : await prepareOldSource(pair, plan, signal);
+    const folder = resolve(dataDir.path, `config-from-${plan.promoted.cluster_id}`);
+    const files = pair.hasReverseOptions ? undefined : await writeReverseFiles(loaded, folder);
+    return { outcome: 'prepared', plan, saved, files };
+  } finally {
+    await restoreOwnership(dataDir.path);
+  }
+}

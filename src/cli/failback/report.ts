@@ -1,0 +1,193 @@
+import { join } from 'node:path';
+import { printable } from '../../base/util/printable.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import type { MirrorFailbackPlan } from '../../mirror/failback/failback.ts';
+import type { ReverseFiles } from '../../mirror/failback/reverse-files.ts';
+import {
+  findOldSourceProblem,
+  mayHideWrites,
+  type OldSourceStatus,
+} from '../../server/status/fields/old-source-status.ts';
+import type {
+  FailbackCheck,
+  FailbackStatus,
+  SavedData,
+} from '../../server/status/fields/switchover-status.ts';
+import { initialClusterAdvice } from '../switchover/report.ts';
+
+/** The output of --json in mirror mode. */
+export interface MirrorFailbackResult {
+  readonly outcome: 'ready' | 'not-ready' | 'prepared';
+  readonly plan: MirrorFailbackPlan;
+  readonly saved?: SavedData | undefined;
+  /** True once the old source has the promoted cluster's data, and follows it. */
+  readonly reversed?: boolean;
+  readonly files?: ReverseFiles | undefined;
+  readonly next_steps?: readonly string[];
+}
+
+export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string {
+  const { old_source: old } = plan;
+  return textOf([
+    ...clusterLines(plan),
+    ...writeLines(watched),
+    '',
+    'A failback will:',
+    `  1. Fence the old source, with virtual members at ${old.virtual_peer_urls.join(', ')}.`,
+    "  2. Save its snapshot, and its changes after the common revision, in etcd-syncer's data directory.",
+    "  3. Overwrite it with the promoted cluster's data, and keep it as that cluster's standby.",
+    '',
+    'Stop the clients that still use the old source: their revisions, leases and locks become invalid.',
+    'Unless etcd-syncer runs with --forward-writes=false, it will forward writes from the old source, whose CAs and peer ports then grant root at the promoted cluster.',
+    ...verdictLines(plan),
+  ]);
+}
+
+export function endText(
+  { from, to, saved, error, fenced }: FailbackStatus,
+  plan?: FailbackCheck,
+): string {
+  if (saved === undefined)
+    return textOf([
+      error === undefined ? 'The failback was rolled back.' : `${error.code}: ${error.message}`,
+      `Cluster ${from} has all its data and ${fenced ? 'keeps its virtual members' : 'accepts writes again'}, so keep clients away from it.`,
+    ]);
+  return textOf([
+    `Failback complete. Cluster ${from} is now the standby of cluster ${to}.`,
+    ...savedLines(saved),
+    ...(saved.cancels_watches
+      ? []
+      : [
+          'Warning: watches that were open at the old source are not cancelled, and may miss events without an error.',
+        ]),
+    `Restart every client that stayed at cluster ${from}: its cached revisions, leases and locks may be invalid.`,
+    ...initialClusterAdvice(from, plan?.old_source.initial_cluster),
+    'To move the primary back, run `etcd-syncer switchover`.',
+  ]);
+}
+
+export function mirrorPlanText(plan: MirrorFailbackPlan, watched?: OldSourceStatus): string {
+  const steps = [
+    "Save the old source's snapshot, and its changes after the common revision, in the data directory.",
+    ...plan.stale_learners.map(id => `Remove etcd-syncer's learner ${id} from it.`),
+    "Reverse etcd-syncer, which overwrites it with the promoted cluster's data and keeps it as that cluster's standby.",
+  ];
+  const intent = plan.already_prepared
+    ? ['An earlier failback has already saved and prepared the old source.']
+    : [
+        'A failback will:',
+        ...numbered(steps),
+        '',
+        'Keep clients away from the old source: in mirror mode, it continues to accept writes.',
+      ];
+  return textOf([
+    ...clusterLines(plan),
+    ...(plan.promoted_at === undefined ? [] : [`Promoted at: ${plan.promoted_at}`]),
+    ...(plan.already_prepared ? [] : writeLines(watched)),
+    ...(plan.blockers.length === 0 ? ['', ...intent] : []),
+    ...verdictLines(plan),
+  ]);
+}
+
+export function mirrorEndText(result: MirrorFailbackResult): string {
+  const { plan, saved, files, reversed, next_steps = [] } = result;
+  const [old, promoted] = [plan.old_source.cluster_id, plan.promoted.cluster_id];
+  return textOf([
+    ...(saved ? savedLines(saved) : []),
+    ...(files
+      ? [`Wrote the options in the new order, which you need not install: ${files.config}`]
+      : []),
+    '',
+    reversed
+      ? `Failback complete. Cluster ${old} is now the standby of cluster ${promoted}.`
+      : `To make cluster ${old} the standby of cluster ${promoted}:`,
+    ...numbered(next_steps),
+  ]);
+}
+
+export function mirrorAbortText(oldSource: string): string {
+  return `The failback was rolled back. Cluster ${oldSource} has all its data and accepts writes: let clients use only one of the two clusters.\n`;
+}
+
+/** @param watched undefined unless a running etcd-syncer has been watching both clusters */
+export function lastWriteLines(watched: OldSourceStatus | undefined): readonly string[] {
+  const describe = (at: string | undefined): string =>
+    at ??
+    (watched ? 'none seen since the promotion' : 'unknown, because no etcd-syncer is watching');
+  const hidden =
+    watched && mayHideWrites(watched)
+      ? 'unknown, because its changes could not all be read'
+      : undefined;
+  return [
+    `Last client write at the old source:       ${describe(watched?.last_client_write_at ?? hidden)}`,
+    `Last client write at the promoted cluster: ${describe(watched?.promoted_last_client_write_at)}`,
+  ];
+}
+
+function writeLines(watched: OldSourceStatus | undefined): readonly string[] {
+  const problem = watched && findOldSourceProblem(watched, Date.now());
+  return [
+    ...lastWriteLines(watched),
+    ...(problem?.state === 'bad'
+      ? [
+          'Warning: clients have written to the old source in the last five minutes. Move them first.',
+        ]
+      : []),
+  ];
+}
+
+function numbered(steps: readonly string[]): readonly string[] {
+  return steps.flatMap((step, i) => `  ${i + 1}. ${step.replaceAll('\n', '\n     ')}`.split('\n'));
+}
+
+function clusterLines(plan: FailbackCheck | MirrorFailbackPlan): readonly string[] {
+  const { old_source: old, promoted, common_revision, revision } = plan;
+  return [
+    `Old source: cluster ${old.cluster_id} (${old.client_urls.join(', ')}), at revision ${revision ?? 'unknown'}`,
+    `Promoted:   cluster ${promoted.cluster_id} (${promoted.client_urls.join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
+    `Last common revision: ${common_revision ?? 'unknown'}`,
+    ...(revision !== undefined && revision < (common_revision ?? 0)
+      ? [
+          "Warning: the old source is below that revision, so it has lost data. If it was restored, pass the backup's revision as --common-revision to list its later writes.",
+        ]
+      : []),
+  ];
+}
+
+function verdictLines({
+  blockers,
+  warnings = [],
+}: FailbackCheck | MirrorFailbackPlan): readonly string[] {
+  return [
+    ...warnings.map(text => `Warning: ${text}.`),
+    '',
+    ...(blockers.length === 0
+      ? ['Ready.']
+      : ['Not ready:', ...blockers.map(each => `  - ${each}`)]),
+  ];
+}
+
+function savedLines(saved: SavedData): readonly string[] {
+  return [
+    `Saved ${formatCountOf(saved.changes, 'change')} after revision ${saved.common_revision}: ${join(saved.folder, 'changes.jsonl')}`,
+    `Saved its full snapshot at revision ${saved.revision}: ${join(saved.folder, 'snapshot.db')}`,
+    ...warningsOf(saved).map(text => `Warning: ${text}`),
+  ];
+}
+
+function warningsOf(saved: SavedData): readonly string[] {
+  const { compacted_revision, revision, common_revision, leases, users, roles } = saved;
+  return [
+    compacted_revision !== undefined &&
+      `the old source had compacted revision ${compacted_revision}, so the changes up to it lack deletions and overwritten values.`,
+    revision < common_revision &&
+      'the old source was below the common revision, so it had lost data. Any writes since then are only in the snapshot.',
+    leases > 0 && `${formatCountOf(leases, 'lease')} existed only at the old source.`,
+    users + roles > 0 &&
+      `${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} differed between the clusters. The old source's versions are only in the snapshot.`,
+  ].filter(text => text !== false);
+}
+
+function textOf(lines: readonly string[]): string {
+  return lines.map(line => `${printable(line)}\n`).join('');
+}

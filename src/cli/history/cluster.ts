@@ -1,0 +1,210 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { filterHash } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import { openSourceClient } from '../../config/source-client.ts';
+import { urlOf } from '../../etcd/client/endpoints.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import type { Timeline } from '../../history/replay/timeline.ts';
+import { reverseConfig } from '../../mirror/failback/reverse-options.ts';
+import { unlessDenied } from '../../old-source/probe.ts';
+import { maySendSourceLogin, standbyClientFiles } from '../../replica/membership/locate-standby.ts';
+import { isMarkedPromoted } from '../../replica/records/end-markers.ts';
+import { decodePromotionKey, promotionKeyOf } from '../../replica/records/promotion-key.ts';
+import { switchoverFile } from '../../replica/records/switchover-record.ts';
+import { isRehearsing } from '../../replica/records/undo-record.ts';
+
+/* Finds the live cluster that `history`, `undo` and `restore` read or write. */
+
+/** After a disaster, one of the two clusters does not answer. */
+const DEADLINE_MS = 3_000;
+
+export type Side = 'source' | 'destination';
+
+/** What a cluster has answered. */
+export interface ClusterFacts {
+  readonly clusterId: bigint;
+  readonly memberIds: readonly bigint[];
+  /** undefined if the user may not read a key that tells. */
+  readonly revision: number | undefined;
+  /** Empty if the user may not read them. */
+  readonly checkpoints: readonly Checkpoint[];
+  /** True if `promote --standby-only` has promoted it in replica mode. */
+  readonly hasPromotionKey: boolean;
+}
+
+export interface LiveCluster extends ClusterFacts {
+  /** Its source options are this cluster's endpoints, certificates and login. */
+  readonly context: Context;
+  /** The IDs of the configured pair, in the current direction, as far as they are known. */
+  readonly pair: Readonly<Record<Side, bigint | undefined>>;
+  /** undefined if no pair is configured, or its destination does not answer. */
+  readonly primary: Side | undefined;
+}
+
+/** True if `findCluster` needs no endpoints. */
+export function namesCluster({ sourceEndpoints, destEndpoints }: Config): boolean {
+  return sourceEndpoints.length + destEndpoints.length > 0;
+}
+
+/**
+ * Returns the cluster at `endpoints`, or else the one of the configured pair that clients use now.
+ *
+ * @param context in the current direction of replication
+ */
+export async function findCluster(
+  context: Context,
+  endpoints: readonly string[] | undefined,
+): Promise<LiveCluster> {
+  const { config } = context;
+  const sides = { source: context, destination: { ...context, config: swapSides(config) } };
+  const [given, source, destination] = await Promise.all([
+    endpoints && inspectAt(endpoints, sides),
+    tryInspect(sides.source),
+    tryInspect(sides.destination),
+  ]);
+  const pair = {
+    source: (await storedSourceId(config)) ?? factsOf(source)?.clusterId,
+    destination: factsOf(destination)?.clusterId,
+  };
+  const primary = await findPrimary(config, pair.source, source, destination);
+  if (given !== undefined) return { ...given, pair, primary };
+  if (primary === undefined && destination instanceof Error) {
+    const text = `could not ask the standby whether it has been promoted (${errorText(destination)}): name the cluster that clients use now with --endpoints`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const found = primary === 'destination' ? destination : source;
+  if (found instanceof Error) throw found;
+  if (found !== undefined) return { ...found, context: sides[primary ?? 'source'], pair, primary };
+  const text =
+    'name the cluster that clients use now with --endpoints, or pass the --config of `run`';
+  throw new SyncerError('CONFIG_INVALID', text);
+}
+
+/** True if the cluster has made the timeline's writes itself. */
+export function isOriginOf(cluster: LiveCluster, { clusterId, memberIds = [] }: Timeline): boolean {
+  // `etcd grpc-proxy` reports 0.
+  if (clusterId !== 0n) return [clusterId, 0n].includes(cluster.clusterId);
+  return memberIds.some(id => cluster.memberIds.includes(id));
+}
+
+export function sideOf({ pair }: LiveCluster, clusterId: bigint): Side | undefined {
+  return (['source', 'destination'] as const).find(side => pair[side] === clusterId);
+}
+
+/** As in "cluster 1c9a, the promoted standby, at 10.1.0.1:2379". */
+export function describeCluster(cluster: LiveCluster): string {
+  const { clusterId, primary, context } = cluster;
+  const isPromoted = primary === 'destination';
+  const roles = isPromoted
+    ? { source: 'the OLD source', destination: 'the promoted standby' }
+    : { source: 'the source', destination: 'the STANDBY' };
+  const side = primary && sideOf(cluster, clusterId);
+  const role = side === undefined ? '' : `, ${roles[side]},`;
+  return `cluster ${clusterId.toString(16)}${role} at ${context.config.sourceEndpoints.join(',')}`;
+}
+
+/** undefined if the cluster is not configured. */
+type Answer = ClusterFacts | Error | undefined;
+
+function factsOf(answer: Answer): ClusterFacts | undefined {
+  return answer instanceof Error ? undefined : answer;
+}
+
+async function findPrimary(
+  config: Config,
+  sourceId: bigint | undefined,
+  source: Answer,
+  destination: Answer,
+): Promise<Side | undefined> {
+  const facts = factsOf(destination);
+  if (config.mode === 'replica') {
+    if (facts?.hasPromotionKey) return 'destination';
+    if (isRehearsing((await switchoverFile(config.dataDir).read())?.undo)) return 'source';
+    if (await isMarkedPromoted(config.dataDir)) return 'destination';
+    // A standby has no leader while etcd-syncer is down.
+    return destination instanceof Error && !isEtcdError(destination, 'no leader')
+      ? undefined
+      : 'source';
+  }
+  if (facts === undefined) return undefined;
+  const filter = filterHash(keyFilterOf(config));
+  const forward = facts.checkpoints.find(each =>
+    sourceId === undefined ? each.filter === filter : each.clusterId === sourceId,
+  );
+  // With the configuration of an earlier direction, the later promotion counts.
+  const back = factsOf(source)?.checkpoints.find(each => each.clusterId === facts.clusterId);
+  if (forward && (isActive(forward) || forward.promoted?.isRehearsal)) return 'source';
+  if (back && (isActive(back) || back.promoted?.isRehearsal)) return 'destination';
+  return (forward?.promoted?.atMs ?? 0) > (back?.promoted?.atMs ?? 0) ? 'destination' : 'source';
+}
+
+/** A user who may not read the data directory can still name both clusters. */
+function storedSourceId({ dataDir }: Config): Promise<bigint | undefined> {
+  return dataDir.clusterId().catch(() => undefined);
+}
+
+/** Returns options whose source is the destination. */
+function swapSides(config: Config): Config {
+  if (config.mode === 'mirror') return reverseConfig(config);
+  const { ca, cert, key } = standbyClientFiles(config);
+  const login = maySendSourceLogin(config) ? config : reverseConfig(config);
+  return {
+    ...login,
+    sourceEndpoints: [...(config.reversedEndpoints ?? config.destEndpoints)],
+    sourceCacert: ca,
+    sourceCert: cert,
+    sourceKey: key,
+  };
+}
+
+/** An address that the options do not list may belong to either cluster. */
+async function inspectAt(
+  endpoints: readonly string[],
+  { source, destination }: Readonly<Record<Side, Context>>,
+): Promise<ClusterFacts & Pick<LiveCluster, 'context'>> {
+  const urls = endpoints.map(urlOf);
+  const lists = ({ config }: Context): boolean =>
+    config.sourceEndpoints.some(each => urls.includes(urlOf(each)));
+  const tryAs = async (side: Context): ReturnType<typeof inspectAt> => {
+    const context = { ...side, config: { ...side.config, sourceEndpoints: [...endpoints] } };
+    return { ...(await inspect(context)), context };
+  };
+  if (lists(destination)) return await tryAs(destination);
+  try {
+    return await tryAs(source);
+  } catch (error) {
+    if (lists(source) || destination.config.sourceEndpoints.length === 0) throw error;
+    return await tryAs(destination).catch(() => Promise.reject(error));
+  }
+}
+
+async function tryInspect(context: Context): Promise<Answer> {
+  if (context.config.sourceEndpoints.length === 0) return undefined;
+  return await inspect(context, DEADLINE_MS).catch((error: Error) => error);
+}
+
+async function inspect(context: Context, deadlineMs?: number): Promise<ClusterFacts> {
+  using client = await openSourceClient(context, deadlineMs === undefined ? {} : { deadlineMs });
+  return await tryEachEndpoint(client.endpoints, () => readFacts(client, context.config));
+}
+
+async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFacts> {
+  const { header, members } = await client.memberList();
+  const clusterId = toId(header?.cluster_id);
+  const own = await unlessDenied(readClusterCheckpoints(client, config.checkpointPrefix));
+  const promotion = own && (await client.range({ key: promotionKeyOf(config) })).kvs[0]?.value;
+  return {
+    clusterId,
+    memberIds: members.map(({ ID }) => toId(ID)),
+    revision: own?.revision,
+    checkpoints: own?.checkpoints ?? [],
+    hasPromotionKey: promotion != null && !decodePromotionKey(promotion).isRehearsal,
+  };
+}

@@ -1,0 +1,63 @@
+import type { Command } from 'commander';
+import { formatEntries } from '../../base/util/units.ts';
+import { type ListItem, listHistory } from '../../history/list.ts';
+import { ALWAYS, type Selection } from '../../history/selection.ts';
+import { printLines } from '../terminal/command-io.ts';
+import { addOptions } from '../options/command-options.ts';
+import { addInputFlags, type InputFlags } from './flags.ts';
+import { type HistoryInput, warnOfLaterWrites, withHistory } from './input.ts';
+import { printRawValue, type RawChoice, rawOption } from './raw.ts';
+import { describeUnsearched, jsonLines, type ListStyle, textLines } from './report.ts';
+import { addSelectionFlags, type SelectionFlags, selectionOf } from './selection.ts';
+
+interface HistoryFlags extends InputFlags, SelectionFlags, ListStyle {
+  readonly raw?: RawChoice;
+}
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer history --from-cluster --endpoints=10.0.0.1:2379 --deletes
+  etcd-syncer history --data-dir=/var/lib/etcd-syncer --since=1h --user=deploy --values
+  etcd-syncer history --snapshot=backup.db --key=/app/config --revisions=4711 --raw=previous`;
+
+export function historyCommand(parent: Command): void {
+  const command = addSelectionFlags(parent.command('history'))
+    .description("list the source's past writes, with their revision, time, user and keys")
+    .option('--values', 'also print the values that were written, overwritten or deleted')
+    .addOption(rawOption())
+    .option('--all-keys', 'print every key of a large request; --json always does')
+    .option('--json', 'print one JSON object per line; the last has the type "end"');
+  addOptions(addInputFlags(command), 'history')
+    .addHelpText('after', EXAMPLES)
+    .action((flags: HistoryFlags) => {
+      const selection = selectionOf(flags);
+      const needs = { revision: (selection.revisions ?? ALWAYS).to };
+      return withHistory(flags, input => printHistory(flags, selection, input), needs);
+    });
+}
+
+async function printHistory(
+  flags: HistoryFlags,
+  selection: Selection,
+  input: HistoryInput,
+): Promise<void> {
+  const { timelines, workspace, bar } = input;
+  const items = listHistory(timelines, selection, workspace);
+  if (flags.raw) return await printRawValue(items, flags.raw, bar);
+  const linesOf = flags.json ? jsonLines : textLines;
+  let entries = 0;
+  let end: Extract<ListItem, { kind: 'end' }> | undefined;
+  for await (const item of items) {
+    if (item.kind === 'entry') entries += 1;
+    if (item.kind === 'end') end = item;
+    if (process.stdout.isTTY) bar.erase();
+    await printLines(linesOf(item, flags));
+  }
+  bar.erase();
+  for (const warning of describeUnsearched(timelines, selection))
+    process.stderr.write(`warning: ${warning}\n`);
+  warnOfLaterWrites(input, end, flags.until);
+  await printLines([
+    flags.json ? JSON.stringify({ type: 'end', entries }) : `${formatEntries(entries)} listed.`,
+  ]);
+}

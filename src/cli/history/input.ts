@@ -1,0 +1,319 @@
+import { access, constants, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { errorText, SyncerError, systemCode, toSyncerError } from '../../base/errors/errors.ts';
+import { limitHeapGrowth } from '../../base/util/heap.ts';
+import { printable } from '../../base/util/printable.ts';
+import { formatEntries, formatSeconds } from '../../base/util/units.ts';
+import { type Context, contextOf } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import type { Uncertainty } from '../../history/replay/carried.ts';
+import {
+  type ClusterCopy,
+  copyAt,
+  keepCopy,
+  timelinesOf,
+} from '../../history/replay/cluster-copies.ts';
+import { compareSnapshots } from '../../history/replay/lineage.ts';
+import { openLocalLog, openWal, type RawLog } from '../../history/replay/raw-logs.ts';
+import { rawTimeline, snapshotTimeline } from '../../history/replay/raw-timeline.ts';
+import { upperBound } from '../../history/replay/target.ts';
+import type { Timeline } from '../../history/replay/timeline.ts';
+import { Workspace } from '../../history/replay/workspace.ts';
+import { readTimelines } from '../../history/restore/inherited-base.ts';
+import { unlessMissing } from '../../history/store/layout.ts';
+import { hashPasswords } from '../../learner/node/hash-passwords.ts';
+import { minLeaseTtlOf } from '../../learner/node/source-versions.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { configOf } from '../options/command-options.ts';
+import {
+  describeCluster,
+  findCluster,
+  isOriginOf,
+  type LiveCluster,
+  namesCluster,
+} from './cluster.ts';
+import { downloadCluster } from './download.ts';
+import { endpointsOf, type InputFlags } from './flags.ts';
+import { ProgressBar } from '../terminal/progress-bar.ts';
+import { runnable } from '../terminal/runnable.ts';
+import { inCurrentDirection } from '../stored-direction.ts';
+
+/** A service that is in contact with the source extends its history every second. */
+const STALE_MS = 3_000;
+
+/** The cluster may have what the input lacks. */
+const SHORTAGES: readonly ErrorCode[] = ['HISTORY_RANGE', 'HISTORY_NO_BASE', 'HISTORY_DAMAGED'];
+/** These flags ask for what only a log records. */
+const LOG_FLAGS = ['since', 'until', 'time', 'user', 'index', 'timeline'];
+
+export interface HistoryInput {
+  /** In the current direction of replication. */
+  readonly context: Context;
+  /** Oldest first, and never empty. */
+  readonly timelines: readonly Timeline[];
+  /** As it was before the timelines were opened; undefined unless the command has needed it. */
+  readonly cluster: LiveCluster | undefined;
+  /** An estimate from above, which includes the timelines that --timeline leaves out. */
+  readonly highestRevision: number;
+  readonly workspace: Workspace;
+  /** Erase it before printing. */
+  readonly bar: ProgressBar;
+}
+
+type Work<T> = (input: HistoryInput) => Promise<T>;
+
+interface Needs {
+  readonly cluster?: boolean;
+  /** The last revision that is selected. */
+  readonly revision?: number;
+  /** The default for the temporary files. */
+  readonly workDir?: string;
+}
+
+interface Session extends Pick<HistoryInput, 'context' | 'workspace' | 'bar'> {
+  readonly needs: Needs;
+  /** Where the cluster's snapshots are kept. It is the same for all commands. */
+  readonly copiesDir: string;
+}
+
+/**
+ * Runs `history`, `undo` or `restore` on the input that the flags name. If that does not reach far
+ * enough, `work` runs again on the cluster's own revisions. Takes no lock.
+ */
+export async function withHistory<T>(
+  flags: InputFlags,
+  work: Work<T>,
+  needs: Needs = {},
+): Promise<T> {
+  limitHeapGrowth();
+  const config = await inCurrentDirection(configOf(flags));
+  const context = contextOf(config, stderrLogger(config));
+  const endpoints = endpointsOf(flags);
+  const isLive = needs.cluster || flags.fromCluster === true || endpoints !== undefined;
+  const cluster = isLive ? await findCluster(context, endpoints) : undefined;
+  try {
+    const copiesDir = flags.workDir ?? (await defaultWorkDir(config));
+    using workspace = await Workspace.create({
+      parent: flags.workDir ?? needs.workDir ?? copiesDir,
+      historyRoot: flags.fromWal === undefined ? config.dataDir.timelines : undefined,
+      signal: interruptSignal('the command was interrupted'),
+    });
+    using bar = new ProgressBar(process.stderr, () => {
+      const { progress } = workspace;
+      const seconds = (performance.now() - (progress?.startedMs ?? 0)) / 1_000;
+      return progress && { ...progress, index: 0, writes: 0, seconds };
+    });
+    const session = { context, workspace, bar, needs, copiesDir };
+    const run = (all: readonly Timeline[], live: LiveCluster | undefined): Promise<T> =>
+      work({ ...session, cluster: live, ...selectTimelines(all, live, flags) });
+    return await runWithFallback(flags, session, cluster, run).finally(() => bar.erase());
+  } catch (cause) {
+    if (cause instanceof SyncerError || systemCode(cause) === undefined) throw cause;
+    throw new SyncerError('DATA_DIR', errorText(cause), {}, { cause });
+  }
+}
+
+async function runWithFallback<T>(
+  flags: InputFlags,
+  session: Session,
+  known: LiveCluster | undefined,
+  run: (timelines: readonly Timeline[], cluster: LiveCluster | undefined) => Promise<T>,
+): Promise<T> {
+  const { context, bar } = session;
+  const { config } = context;
+  if (flags.fromCluster && known) return await run(await clusterTimelines(known, session), known);
+  let timelines: Timeline[] = [];
+  try {
+    timelines = await openTimelines(flags, session);
+    if (known && flags.snapshot !== undefined && endsEarly(timelines, known, session.needs))
+      timelines = await continueSnapshot(await copyAt(flags.snapshot), known, session);
+    return await run(timelines, known);
+  } catch (error) {
+    const { code, message, details } = toSyncerError(error);
+    const needsLog = details.isAmbiguous || LOG_FLAGS.some(name => flags[name] !== undefined);
+    if (!SHORTAGES.includes(code) || needsLog || !(known || namesCluster(config))) throw error;
+    try {
+      const cluster = known ?? (await findCluster(context, undefined));
+      const newest = timelines.at(-1);
+      if (newest && config.mode !== 'replica' && !isOriginOf(cluster, newest))
+        throw new Error(`${describeCluster(cluster)} has other revisions; see --from-cluster`);
+      bar.erase();
+      note(`${message}\nReading the cluster's own revisions instead.`);
+      return await run(await clusterTimelines(cluster, session), cluster);
+    } catch (cause) {
+      const isShort = !(cause instanceof SyncerError) || SHORTAGES.includes(cause.code);
+      if (!isShort || timelines.length === 0) throw cause;
+      const text = `${message}\nThe cluster cannot help either: ${errorText(cause)}`;
+      throw new SyncerError(code, text, {}, { cause });
+    }
+  }
+}
+
+/** True for a snapshot alone, if its cluster has later revisions that are selected. */
+function endsEarly([timeline]: readonly Timeline[], cluster: LiveCluster, needs: Needs): boolean {
+  if (timeline?.clusterId !== 0n || !isOriginOf(cluster, timeline)) return false;
+  return (timeline.rowsUpTo ?? 0) < Math.min(needs.revision ?? 0, cluster.revision ?? 0);
+}
+
+async function continueSnapshot(
+  given: ClusterCopy,
+  cluster: LiveCluster,
+  session: Session,
+): Promise<Timeline[]> {
+  note(`${given.path} ends at revision ${given.to}. Reading the later ones from the cluster.`);
+  try {
+    return await clusterTimelines(cluster, session, given);
+  } catch (cause) {
+    if (!(cause instanceof SyncerError)) throw cause;
+    const text = `${cause.message}\nTo read only the snapshot, select revisions up to ${given.to} with --revisions.`;
+    throw new SyncerError(cause.code, text, {}, { cause });
+  }
+}
+
+/** Returns the cluster's present revisions, after those of its earlier snapshots. */
+async function clusterTimelines(
+  cluster: LiveCluster,
+  { workspace, bar, copiesDir }: Session,
+  given?: ClusterCopy,
+): Promise<Timeline[]> {
+  const { clusterId } = cluster;
+  using download = await Workspace.create({ parent: copiesDir, historyRoot: undefined });
+  const file = await downloadCluster(cluster, download.dir, workspace);
+  const { newest, earlier } = await keepCopy(file, clusterId, copiesDir);
+  bar.erase();
+  const copies: ClusterCopy[] = [];
+  for (const copy of given && given.from < newest.from ? [...earlier, given] : earlier) {
+    const { conflict, isConfirmed } = await compareSnapshots(copy.path, newest.path);
+    if (conflict === undefined) {
+      copies.push(isConfirmed ? copy : { ...copy, assumption: await assumeUnrestored(copy) });
+      continue;
+    }
+    const text = `${copy.path} is from before the cluster was restored or rebuilt (${conflict})`;
+    if (copy === given) throw new SyncerError('HISTORY_OTHER_CLUSTER', text);
+    note(`${text}, so it is not used`);
+  }
+  copies.push(newest);
+  for (const { path, from, to } of copies.filter(copy => copy.path !== given?.path))
+    note(`revisions ${from} to ${to} are safe from compaction in ${path}`);
+  note('such a file holds all values, so delete it when you are done');
+  return await timelinesOf(copies, clusterId);
+}
+
+async function assumeUnrestored({ path }: ClusterCopy): Promise<string> {
+  const { mtimeMs } = await stat(path);
+  const age = formatSeconds(Math.max(0, Date.now() - mtimeMs) / 1_000);
+  return `the cluster has not been restored since ${path} was saved, ${age} ago. That could not be verified`;
+}
+
+function note(text: string): void {
+  process.stderr.write(`note: ${runnable(text).split('\n').map(printable).join('\n')}\n`);
+}
+
+/** Says so if the cluster has later writes than the input, which ends at `revision`. */
+export function describeLag(
+  { cluster }: Pick<HistoryInput, 'cluster'>,
+  timeline: Timeline,
+  revision: number,
+): string | undefined {
+  if (cluster === undefined) return undefined;
+  if (!isOriginOf(cluster, timeline))
+    return `the input has none of the writes made in cluster ${cluster.clusterId.toString(16)}`;
+  if ((cluster.revision ?? 0) <= revision) return undefined;
+  return `the input ends at revision ${revision}, and the cluster has reached ${cluster.revision}`;
+}
+
+/**
+ * For a command that has read the input to its end.
+ *
+ * @param end undefined if the revision at which the input ends is not known
+ * @param timeMs defaults to the start of this command
+ */
+export function warnOfLaterWrites(
+  input: HistoryInput,
+  end: { readonly timeline: Timeline; readonly revision: number } | undefined,
+  timeMs = performance.timeOrigin,
+): void {
+  const { endMs = timeMs } = input.timelines.at(-1) ?? {};
+  const lag = end && describeLag(input, end.timeline, end.revision);
+  const stop = `recording stopped at ${new Date(endMs).toISOString()}`;
+  const reason = lag ?? (timeMs - endMs < STALE_MS ? undefined : stop);
+  if (reason !== undefined)
+    process.stderr.write(`warning: ${reason}, so later writes may be missing\n`);
+}
+
+/** Returns the lines of a warning; none if every outcome is certain. */
+export function describeUncertainty({ count, entries }: Uncertainty): string[] {
+  if (count === 0) return [];
+  return [
+    `Warning: this result depends on ${formatEntries(count)} with an uncertain outcome${count > entries.length ? '. The latest' : ''}:`,
+    ...entries.map(
+      ({ index, revision, reason }) =>
+        `  index ${index}, revision ${revision}: ${printable(reason)}`,
+    ),
+  ];
+}
+
+async function openTimelines(
+  flags: InputFlags,
+  { context: { config }, workspace }: Session,
+): Promise<Timeline[]> {
+  const { fromWal, snapshot, bumpRevision } = flags;
+  const isRaw = fromWal !== undefined || snapshot !== undefined;
+  const stored = isRaw ? [] : await readTimelines(config.dataDir.timelines, workspace);
+  if (stored.length > 0) return stored;
+  const facts = { min_lease_ttl: minLeaseTtlOf(config), eras: [], readings: [] };
+  const backup = snapshot === undefined ? undefined : { path: snapshot, bump: bumpRevision };
+  if (fromWal !== undefined)
+    return [await rawTimeline(await openWal(fromWal, hashPasswords, snapshot), backup, facts)];
+  const log = await localLog(config);
+  try {
+    if (log !== undefined) return [await rawTimeline(log, backup, facts)];
+  } catch (error) {
+    if (snapshot === undefined || toSyncerError(error).code !== 'HISTORY_NO_BASE') throw error;
+    note(`${errorText(error)}\nReading the snapshot alone.`);
+  }
+  if (snapshot !== undefined) return [await snapshotTimeline(snapshot)];
+  const text = `${config.dataDir} has no history and no raft log. To read the revisions that etcd still has, pass --from-cluster and --endpoints`;
+  throw new SyncerError('HISTORY_NO_BASE', text);
+}
+
+async function localLog({ dataDir }: Config): Promise<RawLog | undefined> {
+  const clusterId = await dataDir.clusterId();
+  if (clusterId === undefined) return undefined;
+  const memberId = (await dataDir.identity.read())?.memberId;
+  return await unlessMissing(openLocalLog(dataDir.log, { clusterId, memberId }));
+}
+
+function withVersion(timeline: Timeline, version: string | undefined): Timeline {
+  if (version === undefined) return timeline;
+  const open: Timeline['open'] = async base => {
+    const input = await timeline.open(base);
+    return { ...input, facts: { ...input.facts, eras: [{ after: 0, versions: [version] }] } };
+  };
+  return { ...timeline, open };
+}
+
+function selectTimelines(
+  all: readonly Timeline[],
+  cluster: LiveCluster | undefined,
+  { timeline: wanted, etcdVersion }: InputFlags,
+): Pick<HistoryInput, 'timelines' | 'highestRevision'> {
+  const selected = all.filter(({ id }) => wanted === undefined || id === wanted);
+  if (selected.length === 0) {
+    const text = `there is no timeline ${wanted}, only ${all.map(({ id }) => id).join(', ')}`;
+    throw new SyncerError('HISTORY_RANGE', text);
+  }
+  for (const { assumption } of selected)
+    if (assumption !== undefined) note(`the results are right only if ${assumption}`);
+  const ends = all.map(each => upperBound(each, 'revision'));
+  return {
+    timelines: selected.map(each => withVersion(each, etcdVersion)),
+    highestRevision: Math.max(cluster?.revision ?? 0, ...ends),
+  };
+}
+
+/** In a container, the data directory may be the only writable place. */
+function defaultWorkDir({ dataDir }: Config): Promise<string> {
+  return access(tmpdir(), constants.W_OK).then(tmpdir, () => dataDir.path);
+}

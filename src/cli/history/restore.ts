@@ -1,0 +1,140 @@
+import { dirname } from 'node:path';
+import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import { formatBytes, formatCountOf } from '../../base/util/units.ts';
+import type { Target } from '../../history/replay/target.ts';
+import type { Timeline } from '../../history/replay/timeline.ts';
+import { ENDED_LEASE_TTL, type Restored, restore } from '../../history/restore/restore.ts';
+import { requireCreatable } from '../../storage/snapshot/new-file.ts';
+import { printResult } from '../terminal/command-io.ts';
+import { addOptions, parseCount } from '../options/command-options.ts';
+import { addInputFlags, type InputFlags } from './flags.ts';
+import { describeUncertainty, type HistoryInput, warnOfLaterWrites, withHistory } from './input.ts';
+import { clusterIdOf, describeArrival, timeFields } from './report.ts';
+import { parseTime } from './parse-time.ts';
+import { parseMembers, restoreCommands, type StandbyMember } from '../terminal/shell-commands.ts';
+
+/** Revisions to skip beyond the history's highest, for writes that it has missed. */
+const REVISION_MARGIN = 1_000_000_000;
+const TARGET_KINDS = ['revision', 'time', 'index'] as const;
+
+interface RestoreFlags extends InputFlags, Partial<Record<Target['kind'], number>> {
+  readonly out: string;
+  readonly initialCluster?: readonly StandbyMember[];
+}
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer restore --data-dir=/var/lib/etcd-syncer --time=2026-03-01T14:05:00Z --out=restored.db
+  etcd-syncer restore --from-cluster --endpoints=10.0.0.1:2379 --revision=4710 --out=restored.db
+  etcd-syncer restore --from-wal=wal-copy --snapshot=backup.db --revision=4710 --out=restored.db`;
+
+export function restoreCommand(parent: Command): void {
+  const command = parent
+    .command('restore')
+    .description('write a snapshot of the source as it was at a past revision or time')
+    .option('--revision <n>', 'the last revision to include, or `latest`', text =>
+      text === 'latest' ? Number.POSITIVE_INFINITY : parseCount(text),
+    )
+    .option(
+      '--time <time>',
+      'the moment to go back to: 2026-03-01T14:05:00Z, or 90m ago as 90m',
+      parseTime,
+    )
+    .option(
+      '--index <n>',
+      'the last raft entry to include; changes to users and roles have no revision of their own',
+      parseCount,
+    )
+    .requiredOption('--out <file>', 'the file to write; it must not exist yet')
+    .option(
+      '--initial-cluster <members>',
+      'the members for which to print `etcdutl snapshot restore`, as name=peer-url,...',
+      parseMembers,
+    )
+    .option('--json', 'print a JSON object');
+  addOptions(addInputFlags(command), 'history').addHelpText('after', EXAMPLES).action(runRestore);
+}
+
+async function runRestore(flags: RestoreFlags): Promise<void> {
+  const target = targetOf(flags);
+  await requireCreatable(flags.out);
+  const needs = { workDir: dirname(flags.out) };
+  await withHistory(flags, input => restoreAndPrint(flags, target, input), needs);
+}
+
+async function restoreAndPrint(
+  flags: RestoreFlags,
+  target: Target,
+  input: HistoryInput,
+): Promise<void> {
+  const { out, initialCluster } = flags;
+  const { timelines, highestRevision, workspace, bar } = input;
+  const isLatest = !Number.isFinite(target.at);
+  if (isLatest && flags.timeline === undefined) requireOpenEnd(timelines);
+  const restored = await restore(timelines, { target, out, workspace });
+  bar.erase();
+  if (isLatest) warnOfLaterWrites(input, restored);
+
+  // Clients have seen later revisions. These flags skip them, and make every watcher list again.
+  const bump = REVISION_MARGIN + Math.max(0, highestRevision - restored.revision);
+  const bumpFlags = [`--bump-revision=${bump}`, '--mark-compacted'];
+  const { timeline, arrival, clusterVersion, endedLeases, index, ...figures } = restored;
+  // A new token gives a new cluster ID, which keeps old members and standbys from joining.
+  const token = `etcd-restored-${Date.now()}`;
+  const commands = restoreCommands(out, initialCluster, { token, flags: bumpFlags });
+  const report = {
+    file: out,
+    timeline: timeline.id,
+    cluster_id: clusterIdOf(timeline),
+    cluster_version: clusterVersion,
+    ...timeFields(arrival),
+    index: endedLeases === undefined ? index : undefined,
+    ...figures,
+    ended_leases: endedLeases,
+    commands,
+  };
+  printResult(flags, report, () => describe(out, restored, commands));
+}
+
+function requireOpenEnd(timelines: readonly Timeline[]): void {
+  const newest = timelines.at(-1);
+  if (!newest?.endsInGap) return;
+  const text = `the latest writes cannot be restored, because their timeline has no base yet; \`etcd-syncer status\` shows any problem. For the last revision before that gap, add --timeline=${newest.id}`;
+  throw new SyncerError('HISTORY_RANGE', text);
+}
+
+function targetOf(flags: RestoreFlags): Target {
+  const [target, another] = TARGET_KINDS.flatMap(kind => {
+    const at = flags[kind];
+    return at === undefined ? [] : [{ kind, at }];
+  });
+  if (target !== undefined && another === undefined) return target;
+  throw new SyncerError('CONFIG_INVALID', 'pass exactly one of --revision, --time and --index');
+}
+
+function describe(out: string, restored: Restored, commands: readonly string[]): string {
+  const { timeline, revision, index, arrival, bytes, keys, leases, users, roles } = restored;
+  const counts = Object.entries({ key: keys, lease: leases, user: users, role: roles });
+  return [
+    `Wrote ${printable(out)} (${formatBytes(bytes)}): ${counts.map(([noun, count]) => formatCountOf(count, noun)).join(', ')}.`,
+    `It holds cluster ${timeline.clusterId.toString(16)} at revision ${revision} (timeline ${timeline.id}, index ${index}${arrival ? `, ${describeArrival(arrival)}` : ''}).`,
+    ...describeUncertainty(restored.uncertain),
+    ...describeRewind(restored),
+    '',
+    'To start a cluster from it, stop the members, move their data directories aside, and run on each:',
+    '',
+    ...commands,
+    ...(restored.clusterVersion.startsWith('3.4.') ? ['', 'Use the etcdutl of etcd 3.5.'] : []),
+    '',
+  ].join('\n');
+}
+
+function describeRewind({ endedLeases }: Restored): string[] {
+  if (endedLeases === undefined) return [];
+  const leases = `${formatCountOf(endedLeases, 'lease')} that had ended got a TTL of ${ENDED_LEASE_TTL} s.`;
+  return [
+    `etcd keeps no earlier users, roles and leases, so these are from the time of the snapshot.${endedLeases > 0 ? ` ${leases}` : ''}`,
+  ];
+}

@@ -1,0 +1,119 @@
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { inNamespace } from '../../history/kubernetes.ts';
+import {
+  ALWAYS,
+  type Interval,
+  type Intervals,
+  type KeyTest,
+  keyTestOf,
+  type Selection,
+} from '../../history/selection.ts';
+import { parseCount } from '../options/command-options.ts';
+import { parseTime } from './parse-time.ts';
+import type { Mapping } from './undo-mapping.ts';
+
+/* The flags with which `history` and `undo` select writes. */
+
+export interface SelectionFlags {
+  readonly revisions?: Intervals;
+  readonly since?: number;
+  readonly until?: number;
+  readonly user?: readonly string[];
+  readonly deletes?: boolean;
+  readonly key?: readonly string[];
+  readonly keyPrefixes?: readonly string[];
+  readonly match?: readonly string[];
+  readonly exclude?: readonly string[];
+  readonly excludedPrefixes?: readonly string[];
+  readonly namespace?: string;
+}
+
+/** Call this before `addOptions`: the prefixes that are configured for replication select nothing here. */
+export function addSelectionFlags(command: Command): Command {
+  const repeated = (flags: string, help: string, name?: string): Option => {
+    const option = new Option(flags, `${help}; can be repeated`).argParser(collect);
+    if (name !== undefined) option.attributeName = () => name;
+    return option;
+  };
+  return command
+    .option('--revisions <ranges>', 'only these revisions, as in 4711,4720..5002', parseRevisions)
+    .option('--since <time>', 'only from this time on: 2026-03-01T14:05:00Z, or 90m ago', parseTime)
+    .option('--until <time>', 'only up to this time', parseTime)
+    .addOption(repeated('--user <name>', 'only the writes of this user'))
+    .option('--deletes', 'only deletes')
+    .addOption(repeated('--key <key>', 'only this key'))
+    .addOption(repeated('--prefix <prefix>', 'only keys with this prefix', 'keyPrefixes'))
+    .addOption(repeated('--match <pattern>', 'only keys that match, where * stands for anything'))
+    .option('--namespace <name>', 'only this Kubernetes namespace and its objects', parseNamespace)
+    .addOption(repeated('--exclude <pattern>', 'not this key, or those that match'))
+    .addOption(
+      repeated('--exclude-prefix <prefix>', 'not the keys with this prefix', 'excludedPrefixes'),
+    );
+}
+
+/** @param nameOf returns another name by which a key can be selected or excluded */
+export function selectionOf(flags: SelectionFlags, nameOf?: Mapping): Selection {
+  const { revisions, since, until, user, deletes } = flags;
+  if (since !== undefined && until !== undefined && since > until)
+    throw new SyncerError('CONFIG_INVALID', '--since is later than --until');
+  // As etcdctl's login, the value would contain a password.
+  if (user?.some(name => name.includes(':'))) {
+    const text = '--user selects writes by a name without a colon. To log in, use --source-user';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const hasTimes = since !== undefined || until !== undefined;
+  return {
+    isSelected: selectedKeys(flags, nameOf),
+    revisions,
+    times: hasTimes ? { from: since ?? ALWAYS.from, to: until ?? ALWAYS.to } : undefined,
+    users: user?.map(utf8ToByteString),
+    onlyDeletes: deletes,
+  };
+}
+
+/** --key, --prefix and --match add to each other. --namespace and the exclusions narrow that. */
+function selectedKeys(flags: SelectionFlags, nameOf?: Mapping): KeyTest | undefined {
+  const { keyPrefixes = [], match = [], excludedPrefixes = [], exclude = [], namespace } = flags;
+  const byEitherName = (test: KeyTest | undefined): KeyTest | undefined =>
+    test && nameOf ? key => test(key) || test(nameOf(key) ?? key) : test;
+  const isExcluded = byEitherName(keyTestOf(excludedPrefixes, exclude));
+  const tests: KeyTest[] = [
+    byEitherName(keyTestOf(keyPrefixes, match, flags.key)) ?? [],
+    namespace === undefined ? [] : inNamespace(namespace),
+    isExcluded === undefined ? [] : ((key => !isExcluded(key)) satisfies KeyTest),
+  ].flat();
+  return tests.length === 0 ? undefined : key => tests.every(test => test(key));
+}
+
+/** Parses a list of `A..B`, `A..`, `..B` and `A`. */
+export function parseRevisions(text: string, previous?: Intervals): Intervals {
+  const parts = [
+    ...(previous?.parts ?? (previous ? [previous] : [])),
+    ...text.split(',').map(parseRange),
+  ];
+  const from = Math.min(...parts.map(part => part.from));
+  const to = Math.max(...parts.map(part => part.to));
+  return parts.length > 1 ? { from, to, parts } : { from, to };
+}
+
+function parseRange(text: string): Interval {
+  const [, first, last = first] = /^(\d*)(?:\.\.(\d*))?$/.exec(text) ?? [];
+  const from = first ? parseCount(first) : ALWAYS.from;
+  const to = last ? parseCount(last) : ALWAYS.to;
+  if ((first || last) && from <= to) return { from, to };
+  throw new InvalidArgumentError('must be revisions or ascending ranges, as in 4711,4720..5002.');
+}
+
+function parseNamespace(text: string, previous?: string): string {
+  if (previous !== undefined) throw new InvalidArgumentError('can be given only once.');
+  if (/^[a-z\d]([a-z\d-]*[a-z\d])?$/.test(text)) return text;
+  throw new InvalidArgumentError('must be the name of a Kubernetes namespace.');
+}
+
+/** An empty value is usually an unset shell variable, and would select every key. */
+function collect(value: string, previous: readonly string[] = []): string[] {
+  if (value === '') throw new InvalidArgumentError('must not be empty.');
+  return [...previous, value];
+}

@@ -1,0 +1,143 @@
+import { printable } from '../../base/util/printable.ts';
+import { formatCount, formatCountOf } from '../../base/util/units.ts';
+import { isActive } from '../../checkpoint/upstream.ts';
+import { describeLosses } from '../../history/kubernetes.ts';
+import type { Timeline } from '../../history/replay/timeline.ts';
+import type { Intervals, Selection } from '../../history/selection.ts';
+import { ACTIONS, type Action, isWrite, type Overrides } from '../../history/undo/decide.ts';
+import type { UndoPlan } from '../../history/undo/plan.ts';
+import type { KeyAction } from '../../history/undo/undo.ts';
+import { describeCluster, type LiveCluster, sideOf } from './cluster.ts';
+import { describeUncertainty } from './input.ts';
+import { keyFields } from './report.ts';
+import { quoteReadable, readableJson } from '../terminal/readable.ts';
+
+export interface UndoReport {
+  readonly cluster: LiveCluster;
+  readonly timeline: Timeline;
+  readonly selection: Selection;
+  readonly plan: UndoPlan;
+  /** Why the plan may not know all later writes. */
+  readonly blindSpot: string | undefined;
+  /** The parts of the selection that the input lacks. */
+  readonly unsearched: readonly string[];
+  readonly actions: readonly KeyAction[];
+  /** Of the keys that are, or would be, written. */
+  readonly endedLeases: number;
+  readonly overrides: Overrides;
+  readonly isApplied: boolean;
+}
+
+const WORDING: Readonly<Record<Action, string>> = {
+  restore: 'restored',
+  revert: 'reverted',
+  delete: 'deleted',
+  undone: 'already as before',
+  changed: 'changed since',
+  'lease-ended': 'lease has ended',
+  refused: 'refused',
+};
+
+const OVERRIDES: Readonly<Partial<Record<Action, string>>> = {
+  changed: 'To write the keys that have changed since, add --overwrite-changed.',
+  'lease-ended': 'To write the keys whose lease has ended, add --ended-leases=5m or =detach.',
+};
+
+export function* planLines(report: UndoReport): Generator<string> {
+  const { cluster, timeline, selection, plan, blindSpot, actions } = report;
+  const range = describeRevisions(selection.revisions ?? plan.revisions);
+  yield `Plan to undo ${range} (timeline ${timeline.id}) in ${describeCluster(cluster)}:`;
+  for (const each of actions) yield describeKey(each);
+  yield* describeUncertainty(plan.uncertain);
+  if (blindSpot !== undefined && actions.some(({ action }) => action === 'restore'))
+    yield `Warning: not all later writes are known (${printable(blindSpot)}). A key that was created and deleted again since then is restored too.`;
+  for (const warning of warningsOf(report)) yield `Warning: ${warning}.`;
+}
+
+/** @param overtaken the keys that were planned, but could not be written */
+export function* resultLines(
+  { actions, isApplied }: UndoReport,
+  overtaken: readonly KeyAction[],
+): Generator<string> {
+  if (overtaken.length > 0) yield 'These keys were not written after all:';
+  for (const each of overtaken) yield describeKey(each);
+  const counts = countsOf(actions).filter(([, count]) => count > 0);
+  for (const [action] of counts) yield* OVERRIDES[action] === undefined ? [] : [OVERRIDES[action]];
+  const parts = counts.map(([action, count]) => {
+    if (!isWrite(action)) return `${formatCount(count)} left alone (${WORDING[action]})`;
+    return `${formatCount(count)} ${isApplied ? WORDING[action] : `to ${action}`}`;
+  });
+  yield parts.length > 0
+    ? `${formatCountOf(actions.length, 'key')}: ${parts.join(', ')}.`
+    : 'The selected writes left no key changed.';
+  if (!isApplied && counts.some(([action]) => isWrite(action)))
+    yield 'Nothing was written. Add --apply to carry out this plan.';
+}
+
+export function undoJson(report: UndoReport): string {
+  const { cluster, timeline, selection, plan, blindSpot, actions, isApplied } = report;
+  return readableJson({
+    applied: isApplied,
+    cluster_id: cluster.clusterId.toString(16),
+    endpoints: cluster.context.config.sourceEndpoints,
+    timeline: timeline.id,
+    revisions: selection.revisions ?? plan.revisions,
+    counts: Object.fromEntries(countsOf(actions)),
+    auth_changes: plan.authChanges,
+    later_writes_unknown: blindSpot,
+    uncertain: plan.uncertain,
+    warnings: warningsOf(report),
+    keys: actions.map(({ planned, action, refusal }) => ({
+      action,
+      ...keyFields(planned.key),
+      reason: refusal?.message,
+    })),
+  });
+}
+
+function warningsOf(report: UndoReport): string[] {
+  const { cluster, unsearched, plan, actions, endedLeases, overrides } = report;
+  const isOldSource =
+    cluster.primary === 'destination' && sideOf(cluster, cluster.clusterId) === 'source';
+  const upstream = cluster.checkpoints.find(isActive)?.clusterId.toString(16);
+  const restored = actions.filter(({ action }) => action === 'restore');
+  const leases = formatCountOf(endedLeases, 'ended lease');
+  const warnings = [
+    isOldSource && 'the standby has been promoted, so clients should no longer use this cluster',
+    upstream &&
+      `this cluster is a standby of cluster ${upstream}. For keys that are replicated from there, undo the writes there instead`,
+    ...unsearched,
+    plan.authChanges > 0 &&
+      `${formatCountOf(plan.authChanges, 'change')} to users and roles in this range will not be undone`,
+    plan.outOfScope > 0 &&
+      `${formatCountOf(plan.outOfScope, 'write')} concerned keys that were not replicated to this cluster, and will not be undone`,
+    endedLeases > 0 &&
+      overrides.endedLeases !== undefined &&
+      (overrides.endedLeases === 'detach'
+        ? `the keys of ${leases} will never expire`
+        : `the keys of ${leases} will expire again, unless the owners renew them`),
+    ...describeLosses(restored.map(({ planned }) => planned.key)),
+  ];
+  return warnings.filter(each => typeof each === 'string');
+}
+
+function describeRevisions(revisions: Intervals | undefined): string {
+  if (revisions === undefined) return 'nothing';
+  const { from, to, parts = [revisions] } = revisions;
+  const texts = parts.map(part => (part.from === part.to ? part.to : `${part.from} to ${part.to}`));
+  return `${from === to ? 'revision' : 'revisions'} ${texts.join(', ')}`;
+}
+
+function describeKey({ planned, action, overwrites, refusal }: KeyAction): string {
+  const key = quoteReadable(planned.key);
+  if (isWrite(action)) return `  ${action.padEnd(7)} ${key}${overwrites ? ' (changed since)' : ''}`;
+  const later = action === 'changed' && planned.laterRevision > 0;
+  const detail = later
+    ? `, in revision ${planned.laterRevision}`
+    : refusal && `: ${printable(String(refusal.details.etcd))}`;
+  return `  skip    ${key} (${WORDING[action]}${detail ?? ''})`;
+}
+
+function countsOf(actions: readonly KeyAction[]): (readonly [Action, number])[] {
+  return ACTIONS.map(kind => [kind, actions.filter(({ action }) => action === kind).length]);
+}

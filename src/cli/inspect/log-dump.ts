@@ -1,0 +1,86 @@
+import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import { WalDirectory } from '../../etcd/wal/wal-directory.ts';
+import { describeEntry } from '../../etcd/wire/describe.ts';
+import type { Entry } from '../../etcd/wire/types.ts';
+import { lockDirectory } from '../../storage/log/lock.ts';
+import { SegmentedLog } from '../../storage/log/segmented-log.ts';
+import { addOptions, configOf, parseCount } from '../options/command-options.ts';
+import { inCurrentDirection } from '../stored-direction.ts';
+
+const READ_BYTES = 1024 * 1024;
+
+export function logDumpCommand(parent: Command): void {
+  const log = parent.command('log').description('inspect the local log');
+  addOptions(log.command('dump'), 'log-dump')
+    .description('print decoded entries of the local log; values and passwords are masked')
+    .option('--from <index>', 'first index to print', parseCount)
+    .option('--to <index>', 'last index to print', parseCount)
+    .option('--json', 'print one JSON object per line')
+    .option(
+      '--from-wal <dir>',
+      "read an etcd member's WAL instead of the local log; pass its data directory, or the directory with its .wal files",
+    )
+    .addHelpText(
+      'after',
+      '\nExample:\n  etcd-syncer log dump --data-dir=/var/lib/etcd-syncer --from=1200 --to=1300\n  etcd-syncer log dump --from-wal=/var/lib/etcd --from=1200',
+    )
+    .action(async options => {
+      if (options.fromWal !== undefined) {
+        await dumpWal(options.fromWal, options.from, options.to, options.json === true);
+        return;
+      }
+      const config = configOf(options);
+      const { dataDir } = await inCurrentDirection(config);
+      const clusterId = await dataDir.clusterId();
+      if (clusterId === undefined)
+        throw new SyncerError('DATA_DIR', `${dataDir} contains no log: check --data-dir`);
+      await using _ = await lockDirectory(config.dataDir.path);
+      const localLog = await SegmentedLog.open({ dir: dataDir.log, clusterId });
+      await dump(localLog, options.from, options.to, options.json === true);
+      await localLog.close();
+    });
+}
+
+async function dump(
+  log: SegmentedLog,
+  from: number | undefined,
+  to: number | undefined,
+  json: boolean,
+): Promise<void> {
+  const last = Math.min(to ?? log.lastIndex, log.lastIndex);
+  for (let next = Math.max(from ?? 0, log.base.index + 1); next <= last; ) {
+    for (const entry of await log.read(next, last, READ_BYTES)) {
+      print(entry, json);
+      next = entry.index + 1;
+    }
+  }
+}
+
+/**
+ * Prints entries from an etcd member's WAL. Those beyond the commit index that the member recorded
+ * are flagged, since they may be uncommitted.
+ */
+async function dumpWal(
+  dir: string,
+  from: number | undefined,
+  to: number | undefined,
+  json: boolean,
+): Promise<void> {
+  const wal = await WalDirectory.open(dir);
+  for await (const entry of wal.entries(from, to)) print(entry, json, entry.index <= wal.commit);
+  if (wal.end?.kind === 'snapshot')
+    process.stderr.write(
+      `warning: later entries are not in this WAL, because the member received a snapshot of index ${wal.end.index} instead\n`,
+    );
+}
+
+function print(entry: Entry, json: boolean, isCommitted = true): void {
+  const text = describeEntry(entry);
+  const { index, term, type } = entry;
+  const line = json
+    ? JSON.stringify({ index, term, type, text, ...(isCommitted ? {} : { committed: false }) })
+    : `${printable(text)}${isCommitted ? '' : ' (not known to be committed)'}`;
+  process.stdout.write(`${line}\n`);
+}

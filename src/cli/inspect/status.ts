@@ -1,0 +1,121 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { printable, printableData } from '../../base/util/printable.ts';
+import type { Config } from '../../config/options.ts';
+import { startCommand } from '../../config/systemd.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import type { Status } from '../../server/status/status.ts';
+import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
+import type { Terminal } from '../../server/status/text/text-layout.ts';
+import { findRunning, printResult } from '../terminal/command-io.ts';
+import { addOptions, configOf } from '../options/command-options.ts';
+import { drawPage } from '../terminal/screen.ts';
+
+const CLEAR_ALL = '\u001b[2J';
+
+/** 2 and 3 mean a usage error and a failure, as for every command. */
+const VERDICT_EXIT_CODES = { good: 0, warning: 1, bad: 4 } as const;
+
+const EXAMPLES = `
+Exit code 0: the process responded; 3: it did not. With --exit-code, 0: the verdict is good; 1: a warning; 4: bad.
+
+Examples:
+  etcd-syncer status
+  etcd-syncer status --watch
+  etcd-syncer status --watch --interval=10 >> status.log    # one line per update
+  etcd-syncer status --json --http-url=https://10.1.0.9:9380 --http-server-ca-file=/etc/etcd-syncer/ca.crt`;
+
+interface StatusFlags {
+  readonly json?: boolean;
+  readonly watch?: boolean;
+  readonly verbose?: boolean;
+  readonly exitCode?: boolean;
+  readonly interval: number;
+}
+
+export function statusCommand(parent: Command): void {
+  addOptions(parent.command('status'), 'status')
+    .description('show the status of a running etcd-syncer')
+    .option('--json', 'print the JSON response of /status')
+    .option('-v, --verbose', 'add log positions, counters and connections')
+    .addOption(new Option('--exit-code', 'report the verdict in the exit code').conflicts('watch'))
+    .option('--watch', 'keep updating: redraw on a terminal, otherwise print one line per update')
+    .option('--interval <seconds>', 'with --watch: time between updates', parseSeconds, 1)
+    .addHelpText('after', EXAMPLES)
+    .action(async (options: Record<string, unknown> & StatusFlags) => {
+      const config = configOf(options);
+      using running = await findRunning(config);
+      if (options.watch === true) return await watch(running, options);
+      const status = await fetchStatus(running).catch(error => explainSilence(error, config));
+      printResult(
+        options,
+        status,
+        () => `${formatStatus(printableData(status), stdoutTerminal(), options.verbose)}\n`,
+      );
+      if (options.exitCode === true)
+        process.exitCode = VERDICT_EXIT_CODES[status.verdict?.state ?? 'warning'];
+    });
+}
+
+/** Throws STATUS_UNREACHABLE if the process does not respond. */
+export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise<Status> {
+  return (await running.call({ path: '/status' })) as Status;
+}
+
+function explainSilence(error: unknown, { config, mode }: Config): never {
+  if (!(error instanceof SyncerError && error.code === 'STATUS_UNREACHABLE')) throw error;
+  const effect = mode === 'replica' ? ' and a standby has no leader' : '';
+  const start = config === undefined ? '' : `. To start it, run ${startCommand(config)}`;
+  const text = `${error.message}. While no instance is running, nothing is replicated${effect}${start}`;
+  throw new SyncerError(error.code, text, {}, { cause: error });
+}
+
+/**
+ * Shows the status repeatedly until interrupted. While the process is unreachable, it shows the
+ * error and keeps polling.
+ */
+async function watch(running: RunningSyncer, flags: StatusFlags): Promise<void> {
+  const isDrawn = process.stdout.isTTY === true && flags.json !== true;
+  if (isDrawn) process.stdout.write(CLEAR_ALL);
+  for (;;) {
+    const text = await renderUpdate(running, flags, isDrawn);
+    if (isDrawn) drawPage(process.stdout, text);
+    else process.stdout.write(`${text}\n`);
+    await sleep(flags.interval * 1_000);
+  }
+}
+
+async function renderUpdate(
+  running: RunningSyncer,
+  flags: StatusFlags,
+  isDrawn: boolean,
+): Promise<string> {
+  const at = new Date().toISOString();
+  try {
+    const status = await fetchStatus(running);
+    if (flags.json === true) return JSON.stringify(status);
+    if (isDrawn)
+      return `${running.url}  ${at}\n\n${formatStatus(printableData(status), stdoutTerminal(), flags.verbose)}`;
+    return `${at}  ${printable(formatStatusLine(status))}`;
+  } catch (error) {
+    if (!(error instanceof SyncerError)) throw error;
+    const { code, message } = error;
+    return flags.json === true
+      ? JSON.stringify({ code, message })
+      : `${at}  ${code}: ${printable(message)}`;
+  }
+}
+
+function stdoutTerminal(): Terminal {
+  const { isTTY, columns } = process.stdout;
+  return isTTY === true ? { columns, isColoured: process.env.NO_COLOR === undefined } : {};
+}
+
+function parseSeconds(text: string): number {
+  const seconds = Number(text);
+  if (!(seconds >= 0.1 && seconds <= 86_400)) {
+    throw new InvalidArgumentError('must be a number of seconds from 0.1 to 86400.');
+  }
+  return seconds;
+}

@@ -1,0 +1,98 @@
+import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import { HELD_AUTH_PATHS } from '../../mirror/ha/held-auth-routes.ts';
+import { HeldAuthFiles, type HeldAuthRecord } from '../../mirror/writer/auth/held-auth.ts';
+import { openSocket, type RunningSyncer } from '../../server/admin-client.ts';
+import { ActiveInstance } from '../service/active-instance.ts';
+import { stderrLogger } from '../terminal/command-io.ts';
+import { addOptions, configOf } from '../options/command-options.ts';
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer auth held --data-dir=/var/lib/etcd-syncer
+  etcdctl --endpoints=10.1.0.1:2379 user passwd alice
+  etcd-syncer auth settle alice --data-dir=/var/lib/etcd-syncer`;
+
+interface HeldChanges {
+  readonly items: readonly HeldAuthRecord[];
+  /** Returns the number of changes that were settled. */
+  settle(subject: string): number | Promise<number>;
+}
+
+/**
+ * Adds the `auth` command. A change to users or roles that cannot be applied at the destination is
+ * "held": recorded in the data directory while replication continues. `auth held` lists these
+ * changes. After making one manually, the operator "settles" it, which marks it as resolved. Safe
+ * to use while etcd-syncer is running.
+ */
+export function authCommand(parent: Command): void {
+  const auth = parent
+    .command('auth')
+    .description('list and resolve user and role changes that could not be replicated')
+    .addHelpText('after', EXAMPLES);
+  addOptions(auth.command('held'), 'auth')
+    .description('list the auth changes that were not applied to the destination')
+    .action(async options => {
+      const { items } = await openHeld(options);
+      // Scripts count the lines of standard output.
+      if (items.length === 0) process.stderr.write('No changes are held.\n');
+      for (const item of items) process.stdout.write(`${describe(item)}\n`);
+    });
+  addOptions(auth.command('settle'), 'auth')
+    .description('mark a held change as resolved after making it manually at the destination')
+    .argument('<subject>', 'a user name, `role:NAME` or `auth`, as printed by `auth held`')
+    .action(async (subject: string, options) => {
+      const held = await openHeld(options);
+      // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
+      const subjects = held.items.map(item => item.subject);
+      const count = await held.settle(
+        subjects.includes(subject)
+          ? subject
+          : (subjects.find(raw => printable(raw) === subject) ?? subject),
+      );
+      if (count === 0) {
+        throw new SyncerError(
+          'AUTH_NOT_HELD',
+          `there are no held changes for ${JSON.stringify(subject)}; \`etcd-syncer auth held\` lists them all`,
+        );
+      }
+      process.stdout.write(`${printable(subject)}: ${count} settled.\n`);
+    });
+}
+
+/**
+ * Throws DATA_DIR if etcd-syncer has never used the directory, so that a wrong --data-dir does not
+ * look like an empty list.
+ */
+async function openHeld(options: Record<string, unknown>): Promise<HeldChanges> {
+  const config = configOf(options);
+  const { dataDir } = config;
+  const socket = await openSocket(dataDir);
+  if (socket !== undefined) {
+    // A passive instance has at most a copy, which the active one overwrites.
+    const active = new ActiveInstance(socket, stderrLogger(config));
+    const { mode } = await active.findActive();
+    if (active.isForwarded && mode !== 'replica') return await heldAt(active);
+  }
+  if ((await dataDir.clusterId()) === undefined) {
+    throw new SyncerError(
+      'DATA_DIR',
+      `${dataDir} is not an etcd-syncer data directory: check --data-dir`,
+    );
+  }
+  return new HeldAuthFiles(dataDir.heldAuth);
+}
+
+async function heldAt(active: RunningSyncer): Promise<HeldChanges> {
+  const { items } = (await active.call({ path: HELD_AUTH_PATHS.list })) as HeldChanges;
+  const settle = async (subject: string): Promise<number> => {
+    const request = { method: 'POST', path: HELD_AUTH_PATHS.settle, body: { subject } } as const;
+    return ((await active.call(request)) as { settled: number }).settled;
+  };
+  return { items, settle };
+}
+
+function describe({ subject, code, what, since }: HeldAuthRecord): string {
+  return [subject, code, what, `since ${since}`].map(printable).join('\t');
+}

@@ -1,0 +1,63 @@
+import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import { contextOf } from '../../config/context.ts';
+import { type ReleaseReport, releaseSource } from '../../replica/recovery/release.ts';
+import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import { addOptions, configOf } from '../options/command-options.ts';
+import { confirm } from '../terminal/confirm.ts';
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer release --source-peers=http://10.0.0.1:2380 --dry-run
+  etcd-syncer release --source-peers=http://10.0.0.1:2380
+
+Run it at the site of a primary that has no leader because it lost etcd-syncer during a switchover. It needs
+one peer URL and most of the members, and no data directory. No acknowledged write is lost. It refuses once
+the switchover has made this cluster the standby. If it is interrupted, run it again.
+
+Exit code 0: released, or ready in a dry run; 3: refused or failed, with the reason in the output.`;
+
+interface ReleaseFlags {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly json?: boolean;
+}
+
+export function releaseCommand(parent: Command): void {
+  addOptions(parent.command('release'), 'release')
+    .description('make a primary that is stuck in a switchover writable again (replica mode)')
+    .option('--dry-run', 'report whether the cluster can be released, without changing anything')
+    .option('--yes', 'do not ask for confirmation')
+    .option('--json', 'print the result as a JSON object')
+    .addHelpText('after', EXAMPLES)
+    .action(async (options: Record<string, unknown> & ReleaseFlags) => {
+      const config = configOf(options);
+      if (config.sourcePeers.length === 0)
+        throw new SyncerError('CONFIG_INVALID', "set --source-peers to a member's peer URL");
+      const ask = async (plan: ReleaseReport): Promise<boolean> => {
+        if (options.dryRun === true) return false;
+        if (plan.virtual_members.length > 0)
+          await confirm(`${reportText(plan)}Remove the virtual members?`, options);
+        return true;
+      };
+      const signal = interruptSignal('the release is unfinished: run the same command again');
+      const report = await releaseSource(contextOf(config, stderrLogger(config)), ask, signal);
+      printResult(options, report, () => reportText(report));
+    });
+}
+
+function reportText(report: ReleaseReport): string {
+  const { cluster_id, members, virtual_members, released, warnings } = report;
+  if (virtual_members.length === 0)
+    return `Cluster ${cluster_id} has no virtual members, so there is nothing to release.\n`;
+  return [
+    `Cluster ${cluster_id} ${released ? 'is released, and accepts writes again' : 'can be released'}.`,
+    `  members          ${members.join(', ')}`,
+    `  virtual members  ${virtual_members.join(', ')}${released ? ' (removed)' : ''}`,
+    ...warnings.map(text => `  warning: ${text}`),
+    '',
+  ]
+    .map(printable)
+    .join('\n');
+}

@@ -1,0 +1,43 @@
+import { existsSync } from 'node:fs';
+import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { addOptions, configOf } from '../options/command-options.ts';
+import { confirm } from '../terminal/confirm.ts';
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer reset --data-dir=/var/lib/etcd-syncer
+
+Use it, with the service stopped, when a procedure asks for an empty data directory. It changes neither cluster.
+It keeps what the clusters cannot give back: the history, and the data that was saved from an old source.`;
+
+export function resetCommand(parent: Command): void {
+  addOptions(parent.command('reset'), 'log-dump')
+    .description("empty a stopped etcd-syncer's data directory, except for the history")
+    .option('--yes', 'do not ask for confirmation')
+    .addHelpText('after', EXAMPLES)
+    .action(async (flags: Record<string, unknown> & { readonly yes?: boolean }) => {
+      const { dataDir } = configOf(flags);
+      requireDataDir(dataDir);
+      const lock = await dataDir.lock();
+      try {
+        const name = printable(dataDir.path);
+        await confirm(`Delete the log and state in ${name}, which a failover needs?`, flags);
+        await dataDir.reset(new Date());
+        process.stdout.write(`Emptied ${name}. Its history and saved data were kept.\n`);
+      } finally {
+        await lock.release();
+      }
+    });
+}
+
+/** Other directories may have a `log` or a `state` too. A damaged file still counts, so none is read. */
+function requireDataDir(dataDir: DataDir): void {
+  const { options, identity, addresses, standby, members, watch, state, log } = dataDir;
+  const isMarked = [options.path, identity.path, addresses.path, standby, members].some(existsSync);
+  if (isMarked || (existsSync(state) && [log, watch].some(existsSync))) return;
+  const text = `${dataDir} is not an etcd-syncer data directory: check --data-dir`;
+  throw new SyncerError('DATA_DIR', text);
+}

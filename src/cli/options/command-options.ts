@@ -1,0 +1,148 @@
+import { resolve } from 'node:path';
+import {
+  type Command as Commander,
+  Option as CommanderOption,
+  InvalidArgumentError,
+} from 'commander';
+import { errorText } from '../../base/errors/errors.ts';
+import { resolver } from '../../base/net/lookup.ts';
+import { printable } from '../../base/util/printable.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
+import { type GivenFlags, type LoadedConfig, loadConfig, loadSettings } from '../../config/load.ts';
+import { type Command, namesOf, type Option, withoutSecret } from '../../config/option.ts';
+import { type Config, OPTIONS, type OptionName, optionsByHeading } from '../../config/options.ts';
+import { completeCommands } from '../../config/suggestions.ts';
+import { PACKAGED_CONFIG } from '../../config/systemd.ts';
+import { stderrLogger } from '../terminal/command-io.ts';
+import { findOptions, LOCAL_CONFIG } from './find-options.ts';
+import { configureOptionHelp } from './option-help.ts';
+import { completeCommandsWith } from '../terminal/runnable.ts';
+
+/**
+ * Adds the shared options (the "option table" in config/options.ts) to a command. Every command
+ * accepts every flag, so that one command line can be reused; flags that the command does not use
+ * are hidden from its help, and dropped with a warning.
+ */
+export function addOptions(commander: Commander, command: Command): Commander {
+  addTable(commander, ({ commands }) => commands.includes(command));
+  configureOptionHelp(commander, command);
+  // `init` describes a new pair, so it must not inherit another's options.
+  if (commander.name() !== 'init') commander.hook('preAction', () => addFoundOptions(commander));
+  return commander;
+}
+
+/** Like addOptions, for a command that uses no option of the table. It never reads the configuration file. */
+export function acceptOptions(commander: Commander): Commander {
+  addTable(commander, () => false);
+  return commander;
+}
+
+type IsUsed = (option: Option) => boolean;
+
+function addTable(commander: Commander, isUsed: IsUsed): void {
+  for (const [name, option, heading] of optionsByHeading()) {
+    // A command's own flag of the same name, such as the --prefix of `undo`, takes precedence.
+    if (commander.options.some(({ long }) => long === `--${option.flag}`)) continue;
+    for (const flag of namesOf(option)) {
+      const flagOption = toCommanderOption(name, option, flag);
+      commander.addOption(flagOption.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));
+    }
+  }
+  commander.hook('preAction', () => dropUnusedFlags(commander, isUsed));
+}
+
+function toCommanderOption(name: OptionName, option: Option, flag: string): CommanderOption {
+  const flags = `--${flag}${option.placeholder === undefined ? '' : ` ${option.placeholder}`}`;
+  const help = flag === option.flag ? describe(option) : `same as --${option.flag}`;
+  const result = new CommanderOption(flags, help);
+  if (option.kind === 'list') {
+    result.argParser((value: string, previous: readonly string[] = []) => [...previous, value]);
+  }
+  // Commander treats --no-x as the negation of --x, but in the option table it is a separate option.
+  result.negate = false;
+  result.attributeName = () => name;
+  return result;
+}
+
+function dropUnusedFlags(commander: Commander, isUsed: IsUsed): void {
+  const unused = optionsByHeading().filter(
+    ([name, option]) => !isUsed(option) && commander.getOptionValue(name) !== undefined,
+  );
+  if (unused.length === 0) return;
+  for (const [name] of unused) commander.setOptionValue(name, undefined);
+  const flags = unused.map(([, { flag }]) => `--${flag}`).join(', ');
+  commander.configureOutput().writeErr?.(`warning: this command ignores ${flags}\n`);
+}
+
+function addFoundOptions(commander: Commander): void {
+  const flags = { ...commander.opts() };
+  const found = findOptions({
+    flags,
+    environment: process.env,
+    mayGuess: !['run', 'bootstrap'].includes(commander.name()),
+    warn: text => commander.configureOutput().writeErr?.(`warning: ${printable(text)}\n`),
+  });
+  for (const [name, value] of Object.entries(found)) commander.setOptionValue(name, value);
+  // A message may say to stop the service first, after which it would no longer be found.
+  // `run` finds no file by itself.
+  const file = [resolve(LOCAL_CONFIG), PACKAGED_CONFIG].find(path => path === found.config);
+  const given = { ...flags, dataDir: flags.dataDir ?? found.dataDir, config: flags.config ?? file };
+  const inputs = inputFlagsOf(flags);
+  completeCommandsWith(text => completeCommands(text, given, inputs));
+}
+
+/** The flags that tell `history`, `undo` and `restore` what to read. */
+function inputFlagsOf(flags: Record<string, unknown>): readonly string[] {
+  const { fromCluster, fromWal, snapshot, endpoints } = flags;
+  const urls = withoutSecret(OPTIONS.sourceEndpoints, endpoints);
+  const values = { 'from-wal': fromWal, snapshot, endpoints: urls };
+  return [
+    ...(fromCluster === true ? ['--from-cluster'] : []),
+    ...Object.entries(values).flatMap(([flag, value]) =>
+      value === undefined ? [] : `--${flag}=${shellQuote(String(value))}`,
+    ),
+  ];
+}
+
+function describe({ help, default: defaultValue }: Option): string {
+  const text = Array.isArray(defaultValue) ? defaultValue.join(',') : defaultValue;
+  const defaultNote =
+    text === undefined || text === '' || text === false ? '' : ` (default: ${String(text)})`;
+  return `${help}${defaultNote}`;
+}
+
+/** Loads a command's configuration from the flags that commander has parsed. */
+export function configOf(options: Record<string, unknown>): Config {
+  const config = loadConfig(options as GivenFlags, process.env);
+  useStoredAddresses(config);
+  return config;
+}
+
+/** Like `configOf`, but also returns where each value came from. */
+export function settingsOf(options: Record<string, unknown>): LoadedConfig {
+  const loaded = loadSettings(options as GivenFlags, process.env);
+  useStoredAddresses(loaded.config);
+  return loaded;
+}
+
+/** The file is only a fallback, so a command that cannot read it relies on the name servers. */
+function useStoredAddresses(config: Config): void {
+  const withoutFile = (error: unknown): undefined =>
+    void stderrLogger(config).debug({ reason: errorText(error) }, 'no stored addresses');
+  resolver.restoreFrom(() => config.dataDir.addresses.read().catch(withoutFile));
+}
+
+/** Parses a non-negative integer. */
+export function parseCount(text: string): number {
+  const count = Number(text);
+  if (!/^\d+$/.test(text) || !Number.isSafeInteger(count)) {
+    throw new InvalidArgumentError('must be a whole number.');
+  }
+  return count;
+}
+
+/** Parses a cluster ID in hex, as printed by `status` and `etcdctl -w json --hex`. */
+export function parseClusterId(text: string): bigint {
+  if (!/^[0-9a-f]{1,16}$/.test(text)) throw new InvalidArgumentError('must be a hex number.');
+  return BigInt(`0x${text}`);
+}

@@ -1,0 +1,29 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { contextOf } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { stderrLogger } from '../terminal/command-io.ts';
+import { configOf } from './command-options.ts';
+import { sourceOf } from '../sources.ts';
+
+/**
+ * Loads the configuration for a command that must know which keys are replicated. With
+ * --prefix=auto, this connects to the source.
+ */
+export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {
+  return await completeConfig(configOf(options));
+}
+
+/** Resolves the values that depend on the source, such as --prefix=auto. May connect to the source. */
+export async function completeConfig(config: Config): Promise<Config> {
+  return (await sourceOf(config).complete?.(contextOf(config, stderrLogger(config)))) ?? config;
+}
+
+/**
+ * Throws CONFIG_INVALID in replica mode. For commands that use the checkpoint, which only mirror
+ * mode has.
+ */
+export function requireMirror(command: string, { mode }: Config): void {
+  if (mode === 'mirror') return;
+  const text = `${command} needs --mode=mirror: with --mode=replica, \`run\` seeds the standby and compares hashes itself, and \`adopt --overwrite\` starts again after the source was restored or rebuilt`;
+  throw new SyncerError('CONFIG_INVALID', text);
+}

@@ -1,0 +1,81 @@
+import { existsSync } from 'node:fs';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { type Context, contextOf } from '../../config/context.ts';
+import { requireMirrorConfig } from '../../config/required.ts';
+import { startCommand } from '../../config/systemd.ts';
+import { MirrorMode } from '../../mirror/mirror-mode.ts';
+import {
+  hasEnded,
+  type PromotionRequest,
+  type PromotionStatus,
+} from '../../server/promotion/types.ts';
+import { Server } from '../../server/server.ts';
+import { completeConfig } from '../options/load-config.ts';
+import type { PromotionMethod } from './fence.ts';
+import { statusToReport } from './report.ts';
+import { PromotionPrinter } from './promotion-printer.ts';
+import { sourceOf } from '../sources.ts';
+import { describeActiveInstance } from '../service/target.ts';
+
+const POLL_MS = 50;
+
+/** Promotes in this process, from the data directory of a stopped etcd-syncer in mirror mode. */
+export async function fromDataDir(given: Context, signal: AbortSignal): Promise<PromotionMethod> {
+  const context = { ...given, config: await completeConfig(given.config) };
+  return {
+    mayCompleteCopy: true,
+    assess: request => promoteInProcess(context, request, signal),
+    promote: async request => {
+      using printer = new PromotionPrinter(process.stderr, context.logger);
+      const status = await promoteInProcess(context, request, signal, printer);
+      return statusToReport(status, {}, request.dryRun);
+    },
+  };
+}
+
+async function promoteInProcess(
+  { config: given, logger }: Context,
+  request: PromotionRequest,
+  signal: AbortSignal,
+  printer?: PromotionPrinter,
+): Promise<PromotionStatus> {
+  // No scheduled checks run here, so their requirements must not block the promotion.
+  const config = { ...given, checkInterval: 0 };
+  if (config.mode === 'replica' || existsSync(config.dataDir.standby)) {
+    const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start it with ${startCommand(config.config)}, even if the source is dead, and repeat this command. If it does not start, or its data is lost, add ${request.acceptLoss ? '' : '--accept-loss '}--standby-only`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  await requireMirrorConfig(config, process.env);
+  // On a terminal, replication log lines would garble the list of steps.
+  if (process.stderr.isTTY === true && config.logLevel === 'info') logger.level = 'error';
+  signal.throwIfAborted();
+  const context = contextOf(config, logger);
+  const server = new Server(context, run => new MirrorMode(run, sourceOf(config)));
+  server.mode.promoteAtStart(request);
+  signal.addEventListener('abort', () => server.stop());
+  let activeHint: string | undefined;
+  const timer = setInterval(() => {
+    const { promotion, ha } = server.status();
+    printer?.show(promotion);
+    if (ha?.role === 'standby') activeHint = describeActiveInstance(ha);
+    if (activeHint !== undefined || (promotion !== undefined && hasEnded(promotion))) server.stop();
+  }, POLL_MS);
+  try {
+    await server.run();
+  } catch (error) {
+    // A refused promotion is reported through its status, as it is when a running etcd-syncer
+    // promotes.
+    if (server.status().promotion?.error === undefined) throw error;
+  } finally {
+    clearInterval(timer);
+  }
+  if (activeHint !== undefined) throw new SyncerError('PROMOTE_STANDBY', activeHint);
+  const { promotion } = server.status();
+  if (promotion === undefined || !hasEnded(promotion)) {
+    throw new SyncerError(
+      'INTERRUPTED',
+      'interrupted before the promotion had finished: run the same command again',
+    );
+  }
+  return promotion;
+}

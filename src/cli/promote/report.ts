@@ -1,0 +1,201 @@
+import { printable } from '../../base/util/printable.ts';
+import { formatEntries } from '../../base/util/units.ts';
+import {
+  describeStep,
+  type PromotionIssue,
+  type PromotionStatus,
+} from '../../server/promotion/types.ts';
+
+/*
+ * Formats the result of `promote`, which ends replication and opens the destination to clients.
+ *
+ * Some field names of the status are fixed by the JSON API. `hindrances` are the blockers, and
+ * `seat` describes the learner. `complete` is unset until clients can switch, and then says whether
+ * the destination has every write that the source acknowledged. `leases` counts the leases whose
+ * TTL had been raised at the destination to survive an outage of etcd-syncer.
+ */
+
+type Row = readonly [name: string, value: string | undefined];
+
+const REPLICATION_ENDED =
+  'replication to the destination has ended; to get a standby again, see docs/failback.md';
+
+/**
+ * Returns the status to report, flagged if the destination had been promoted before this command.
+ * `initial` is the status at the time of the request. Repeating a successful command succeeds
+ * again, but a dry run reports DEST_PROMOTED, because there is nothing left to promote.
+ */
+export function statusToReport(
+  status: PromotionStatus,
+  initial: Partial<PromotionStatus>,
+  isDryRun: boolean,
+): PromotionStatus {
+  // A dry run promotes nothing. So if its status describes a finished real promotion, an earlier
+  // process started that promotion.
+  const isEarlierPromotion = isDryRun && status.dry_run === false && status.complete !== undefined;
+  if (status.promoted_before !== true && initial.complete === undefined && !isEarlierPromotion)
+    return status;
+  const promotedBefore = { ...status, promoted_before: true };
+  if (!isDryRun) return promotedBefore;
+  return {
+    ...promotedBefore,
+    ready: false,
+    hindrances: [{ code: 'DEST_PROMOTED', text: REPLICATION_ENDED }],
+  };
+}
+
+/**
+ * Formats the result of a promotion or dry run as text.
+ *
+ * @param url the etcd-syncer that handled the request; undefined if none was running and this
+ *   process handled it
+ */
+export function promotionText(status: PromotionStatus, url?: string): string {
+  // A revision of 0 means that it is not known.
+  const revision = status.revision === 0 ? '' : ` (source revision ${status.revision})`;
+  const hasRevisions = status.revision > 0 && status.destination_revision > 0;
+  const positions: readonly Row[] = [
+    ['source', `cluster ${status.cluster_id}, ${sourceText(status)}`],
+    ['destination', destinationText(status)],
+    ['received', String(status.received)],
+    ['committed', `${status.committed}, as last reported by the source`],
+    [
+      'confirmed',
+      status.confirmed === 0 && status.received > 0 && status.unapplied === 0
+        ? 'not known until the standby has a leader'
+        : `${status.confirmed}, at the destination${revision}`,
+    ],
+    [
+      'not applied',
+      status.unapplied === 0
+        ? 'none'
+        : `${formatEntries(status.unapplied)}: not known to be committed, or received after replication ended`,
+    ],
+    [
+      'revisions',
+      hasRevisions
+        ? `source up to ${status.highest_revision}, destination at ${status.destination_revision}`
+        : undefined,
+    ],
+    ['learner', status.seat],
+    ['leases', status.leases && leasesText(status.leases)],
+  ];
+  // A promotion that ended before it contacted the source or the standby has no positions.
+  const all: readonly Row[] = [['instance', url], ...(status.cluster_id === '0' ? [] : positions)];
+  const refusal =
+    url === undefined
+      ? 'Not promoted. Replication is not running: start the service again.'
+      : 'Not promoted; replication continues.';
+  return reportText(status, all, refusal);
+}
+
+/** Formats the result of --standby-only, which knows the source only through the standby's data. */
+export function standbyOnlyText(status: PromotionStatus): string {
+  const { cluster_id, revision, destination_revision } = status;
+  return reportText(status, [
+    ['source', cluster_id === '0' ? 'not contacted' : `cluster ${cluster_id}, not contacted`],
+    ['destination', destinationText(status)],
+    ['data', revision === 0 ? undefined : `as of source revision ${revision}`],
+    ['revision', destination_revision === 0 ? undefined : `destination at ${destination_revision}`],
+    ['learner', status.seat],
+  ]);
+}
+
+/** Returns the URLs that clients switch to. A member that has never started has published none. */
+export function destinationText({ destination, client_urls }: PromotionStatus): string {
+  if (client_urls === undefined) return destination;
+  return client_urls.length > 0 ? client_urls.join() : `${destination} (peer URLs)`;
+}
+
+function reportText(status: PromotionStatus, all: readonly Row[], refusal?: string): string {
+  const { hindrances, warnings, error } = status;
+  const rows = all.flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]));
+  const width = Math.max(...rows.map(({ name }) => name.length));
+  return [
+    headline(status, refusal),
+    ...rows.map(({ name, value }) => `  ${name.padEnd(width)}  ${value}`),
+    ...hindrances.map(issue => `  blocker: ${issueText(issue)}`),
+    ...warnings.map(issue => `  warning: ${issueText(issue)}`),
+    // Do not repeat an error that is already listed as a blocker.
+    ...(error === undefined || hindrances.some(({ code }) => code === error.code)
+      ? []
+      : [`  ${error.code}: ${error.message}`]),
+    '',
+  ]
+    .map(printable)
+    .join('\n');
+}
+
+/**
+ * Formats the headline and warnings of a promotion during its last step, in which clients can
+ * already switch and the leases that they do not renew are revoked.
+ */
+export function interimText(status: PromotionStatus): string {
+  const warningLines = status.warnings.map(issue => `  warning: ${issueText(issue)}`);
+  return [headline(status), ...warningLines].map(printable).join('\n');
+}
+
+/** The warnings come first, since some of them say what to do before any client moves. */
+export function completionText({ warnings, rehearsal }: PromotionStatus): string {
+  const lines = warnings.map(issue => printable(`  ${issueText(issue)}`));
+  return [
+    ...(lines.length > 0 ? ['Before you switch clients:', ...lines] : []),
+    rehearsal
+      ? 'The standby is writable. Start the clients that you want to test.'
+      : 'Promotion complete. Switch clients to the destination now.',
+  ].join('\n');
+}
+
+function headline(status: PromotionStatus, refusal = 'Not promoted.'): string {
+  const { dry_run, ready, promoted_at, complete, promoted_before, seconds, step, error } = status;
+  if (status.rehearsal && promoted_at !== undefined) {
+    const result =
+      seconds === undefined
+        ? 'its failover did not finish'
+        : `clients would have waited ${seconds.toFixed(1)} s`;
+    return `Rehearsal started at ${promoted_at}: ${result}. End it with \`etcd-syncer promote --undo\`.`;
+  }
+  if (promoted_at !== undefined && complete === undefined) {
+    const next = dry_run ? '. To finish, run the same command without --dry-run' : '';
+    return `Promoted at ${promoted_at}, but the promotion is not complete: do not switch clients yet${next}.`;
+  }
+  const rest = step === 'done' ? '' : ` (${describeStep(step)})`;
+  if (promoted_at !== undefined && promoted_before === true) {
+    const loss =
+      complete === true
+        ? ''
+        : ' The last writes that the source acknowledged before then may be missing.';
+    return `The destination was already promoted at ${promoted_at}: nothing has been replicated since then.${loss}${rest}`;
+  }
+  if (promoted_at !== undefined) {
+    const loss =
+      complete === true
+        ? 'no writes were lost'
+        : 'the last writes that the source acknowledged may be missing';
+    const time = seconds === undefined ? '' : `; ready for clients after ${seconds.toFixed(1)} s`;
+    return `Promoted at ${promoted_at}: ${loss}${time}.${rest}`;
+  }
+  if (error?.code === 'INTERRUPTED')
+    return 'Interrupted: the destination may or may not have been promoted.';
+  if (!ready || error !== undefined) return dry_run ? 'not ready' : refusal;
+  return dry_run ? 'ready' : 'Promoting.';
+}
+
+function sourceText(status: PromotionStatus): string {
+  const { source_answers, source_silent_seconds } = status;
+  const silence =
+    source_silent_seconds === undefined
+      ? ''
+      : `, last contact ${source_silent_seconds.toFixed(1)} s ago`;
+  return `${source_answers ? 'responding' : 'not reporting its position'}${silence}`;
+}
+
+function leasesText(counts: NonNullable<PromotionStatus['leases']>): string {
+  const { watched, alive, revoked, gone, unknown } = counts;
+  const rest = unknown === 0 ? '' : `, ${unknown} left to expire`;
+  return `${watched} had a raised TTL: ${alive} refreshed, ${revoked} revoked, ${gone} gone${rest}`;
+}
+
+function issueText({ code, text }: PromotionIssue): string {
+  return code === undefined ? text : `${code}: ${text}`;
+}

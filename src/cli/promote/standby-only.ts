@@ -1,0 +1,100 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { required } from '../../base/util/required.ts';
+import { type Context, contextOf } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { requireEndpoints } from '../../config/required.ts';
+import { towardsStandby } from '../../mirror/promote/standby-only/find-standby.ts';
+import { StandbyOnlyPromotion } from '../../mirror/promote/standby-only/promotion.ts';
+import { towardsReplicaStandby } from '../../replica/recovery/find-standby.ts';
+import { ReplicaStandbyPromotion } from '../../replica/recovery/standby-promotion.ts';
+import type { Promotion } from '../../server/promotion/queue.ts';
+import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
+import type { PromotionMethod } from './fence.ts';
+import { statusToReport } from './report.ts';
+import { PromotionPrinter } from './promotion-printer.ts';
+import { inCurrentDirection } from '../stored-direction.ts';
+
+const PRINT_MS = 50;
+
+/** A promotion that needs neither a running etcd-syncer nor its data. */
+interface StandalonePromotion extends Pick<Promotion, 'status' | 'cancel'> {
+  /** Reports a refusal or failure in `status.error`, or rejects if there is no status to show. */
+  run(signal: AbortSignal): Promise<void>;
+}
+
+export interface StandbyOnlyFlags {
+  readonly clusterId?: bigint;
+  readonly acceptIncomplete?: boolean;
+  readonly standbyPeers?: unknown;
+  readonly destEndpoints?: unknown;
+}
+
+/** Returns the options with the standby as the destination, also if the roles are reversed. */
+export async function findStandby(context: Context, flags: StandbyOnlyFlags): Promise<Config> {
+  const { config, logger } = context;
+  if (config.mode === 'mirror')
+    return await towardsStandby(contextOf(await inCurrentDirection(config), logger));
+  // After an interrupted switchover, the operator may have to name either cluster.
+  const isNamed = (flags.standbyPeers ?? flags.destEndpoints) !== undefined;
+  return isNamed ? config : await towardsReplicaStandby(context);
+}
+
+/** `promote --standby-only`, which runs in this process and uses only the standby. */
+export function fromStandby(
+  context: Context,
+  flags: StandbyOnlyFlags,
+  signal: AbortSignal,
+): PromotionMethod {
+  return {
+    mayCompleteCopy: false,
+    assess: request => run(createPromotion(context, request, flags), signal),
+    promote: async request => {
+      const promotion = createPromotion(context, request, flags);
+      using printer = new PromotionPrinter(process.stderr, context.logger);
+      printer.show(promotion.status);
+      const timer = setInterval(() => printer.show(promotion.status), PRINT_MS);
+      const status = await run(promotion, signal).finally(() => clearInterval(timer));
+      printer.show(status);
+      return statusToReport(status, {}, request.dryRun);
+    },
+  };
+}
+
+function createPromotion(
+  context: Context,
+  request: PromotionRequest,
+  flags: StandbyOnlyFlags,
+): StandalonePromotion {
+  if (!request.acceptLoss) {
+    const text =
+      '--standby-only needs --accept-loss, because the standby cannot tell which writes it lacks';
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  if (context.config.mode === 'replica') {
+    if (flags.clusterId !== undefined)
+      throw new SyncerError('CONFIG_INVALID', '--cluster-id applies only to --mode=mirror');
+    return new ReplicaStandbyPromotion(context, request, flags.acceptIncomplete);
+  }
+
+  requireEndpoints('dest', context.config);
+  if (request.keepWatches)
+    throw new SyncerError('CONFIG_INVALID', '--keep-watches applies only to --mode=replica');
+  return new StandbyOnlyPromotion(context, request, flags);
+}
+
+/** An interrupt cancels the promotion or, if it is too late for that, leaves it to be resumed. */
+async function run(promotion: StandalonePromotion, signal: AbortSignal): Promise<PromotionStatus> {
+  const stopped = new AbortController();
+  const interrupt = (): void => {
+    const text = 'interrupted before the promotion had finished: run the same command again';
+    if (!promotion.cancel()) stopped.abort(new SyncerError('INTERRUPTED', text));
+  };
+  signal.throwIfAborted();
+  signal.addEventListener('abort', interrupt);
+  try {
+    await promotion.run(stopped.signal);
+  } finally {
+    signal.removeEventListener('abort', interrupt);
+  }
+  return required(promotion.status, "the promotion's status");
+}

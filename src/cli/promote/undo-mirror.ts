@@ -1,0 +1,43 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { restoreOwnership } from '../../base/util/files.ts';
+import { required } from '../../base/util/required.ts';
+import { contextOf } from '../../config/context.ts';
+import { openDestinationClient } from '../../config/destination-client.ts';
+import type { Config } from '../../config/options.ts';
+import { requireEndpoints } from '../../config/required.ts';
+import { planUndo } from '../../mirror/rehearsal/plan.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import type { ReadService } from '../failback/mirror-follow.ts';
+import { completeConfig } from '../options/load-config.ts';
+import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
+import { sourceOf } from '../sources.ts';
+import { inCurrentDirection } from '../stored-direction.ts';
+
+/** Runs `promote --undo` in this process. The service notices the result at the destination. */
+export async function undoMirror(
+  given: Config,
+  flags: UndoFlags,
+  readService: ReadService,
+): Promise<boolean> {
+  requireEndpoints('dest', given);
+  const config = await completeConfig(await inCurrentDirection(given));
+  const context = contextOf(config, stderrLogger(config));
+  const signal = interruptSignal('the command was interrupted: repeat it to continue');
+  const service = await readService();
+  if (service?.phase === 'promoting')
+    throw new SyncerError('PROMOTE_UNDER_WAY', 'wait until the promotion has opened the standby');
+  using client = await openDestinationClient(context);
+  const undo = await planUndo(context, client, sourceOf(config), signal);
+  const method = {
+    plan: undo?.plan,
+    carryOut: () =>
+      required(undo, 'a plan')
+        .carryOut()
+        .finally(() => restoreOwnership(config.dataDir.path)),
+    follow: async () =>
+      service === undefined
+        ? 'etcd-syncer is not running'
+        : await followCatchUp(readService, signal),
+  };
+  return await undoPromotion(method, service, flags);
+}

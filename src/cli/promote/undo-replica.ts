@@ -1,0 +1,80 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { SavedChanges } from '../../old-source/save.ts';
+import { UNDO_PATHS } from '../../replica/rehearsal/routes.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import type { UndoPlan } from '../../server/promotion/undo.ts';
+import { describeUndoStep, type UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
+import type { Status } from '../../server/status/status.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { configOf } from '../options/command-options.ts';
+import { follow, stepPrinter } from '../service/follow.ts';
+import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
+import { adviseStart, readService } from '../service/running-service.ts';
+import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
+
+/** Planning contacts every member of both clusters, each with a timeout of its own. */
+const PLAN_TIMEOUT_MS = 120_000;
+const POLLING = {
+  intervalMs: 100,
+  maxOutageMs: 30_000,
+  outageText: (reason: string) =>
+    `etcd-syncer stopped responding (${reason}): repeat the command there or, under --ha, at another instance`,
+};
+
+/** Has the running etcd-syncer carry out `promote --undo`. It continues if this command is killed. */
+export async function undoReplica(flags: Record<string, unknown> & UndoFlags): Promise<boolean> {
+  const config = configOf(flags);
+  const [logger, given] = [stderrLogger(config), givenOptions(flags)];
+  const signal = interruptSignal('the command was interrupted: repeat it to follow the undo');
+  using running = await openTarget(config, given, logger);
+  const service = await verifyTarget(running, config, given, logger).catch(adviseStart);
+  const post = (path: string, body: object): Promise<unknown> =>
+    running.call({ method: 'POST', path, body, asOperator: true, timeoutMs: PLAN_TIMEOUT_MS });
+  const { plan } = (await post(UNDO_PATHS.check, {})) as { plan?: UndoPlan };
+  const read = () => readService(flags);
+  const method = {
+    plan,
+    carryOut: async () => {
+      const begun = await post(UNDO_PATHS.begin, { overwrite: plan?.standby_cluster_id });
+      return await followUndo(running, begun as UndoStatus, signal);
+    },
+    follow: () =>
+      followCatchUp(plan === undefined ? () => read().then(requireUnpromoted) : read, signal),
+  };
+  return await undoPromotion(method, service, flags);
+}
+
+/**
+ * An instance that has just started may not know of a promotion yet, for example if it was killed
+ * before it had recorded a rehearsal. Its answer that there is nothing to undo is then wrong.
+ */
+export function requireUnpromoted(status: Status | undefined): Status | undefined {
+  if (status?.phase !== 'rehearsing' && status?.phase !== 'promoted') return status;
+  const text =
+    'nothing was undone, because etcd-syncer has only now found the standby promoted: repeat the command';
+  throw new SyncerError('INTERRUPTED', text);
+}
+
+async function followUndo(
+  running: RunningSyncer,
+  { started_at }: UndoStatus,
+  signal: AbortSignal,
+): Promise<SavedChanges> {
+  const print = stepPrinter(process.stderr);
+  return await follow(running, { ...POLLING, signal }, status => {
+    if (status === undefined || status.phase === 'starting') return undefined;
+    const { undo } = status;
+    if (undo?.started_at !== started_at || undo.interrupted) {
+      const text =
+        'etcd-syncer has restarted, or another instance has taken over: repeat the command';
+      throw new SyncerError('INTERRUPTED', text);
+    }
+    if (undo.step === 'completed' && undo.saved) return undo.saved;
+    if (undo.step === 'completed')
+      throw new SyncerError('INTERRUPTED', 'a failover has ended the rehearsal');
+    if (undo.step === 'rolled-back')
+      throw new SyncerError('ADOPTION_FAILED', undo.error?.message ?? 'the undo was rolled back');
+    print(describeUndoStep({ step: undo.step }));
+    return undefined;
+  });
+}

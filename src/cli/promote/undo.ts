@@ -1,0 +1,142 @@
+import { join } from 'node:path';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { pause } from '../../base/util/pause.ts';
+import { printable } from '../../base/util/printable.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import type { SavedChanges } from '../../old-source/save.ts';
+import type { UndoPlan } from '../../server/promotion/undo.ts';
+import { RECENT_WRITE_MS } from '../../server/status/fields/old-source-status.ts';
+import type { Status } from '../../server/status/status.ts';
+import { printResult } from '../terminal/command-io.ts';
+import { confirm } from '../terminal/confirm.ts';
+import type { ReadService } from '../failback/mirror-follow.ts';
+import { lastWriteLines } from '../failback/report.ts';
+
+/* `promote --undo`: the dialogue with the operator, which is the same in both modes. */
+
+const POLL_MS = 200;
+/** Long enough for a restart, a takeover or a new learner. */
+const MAX_TROUBLE_MS = 30_000;
+
+export interface UndoFlags {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  /** The standby's. */
+  readonly clusterId?: bigint;
+  readonly json?: boolean;
+}
+
+/** One mode's way to take back a promotion. */
+export interface UndoMethod {
+  /** undefined if the standby is not promoted, as when the command is repeated. */
+  readonly plan: UndoPlan | undefined;
+  /** Saves the standby's own writes, and makes it a standby again. */
+  carryOut(): Promise<SavedChanges>;
+  /** Waits until the standby has caught up. Returns the reason if that cannot be awaited. */
+  follow(): Promise<string | undefined>;
+}
+
+interface UndoResult {
+  readonly outcome: 'ready' | 'not-ready' | 'undone' | 'not-promoted';
+  readonly plan?: UndoPlan;
+  readonly saved?: SavedChanges;
+  /** Why the standby is not known to have caught up. */
+  readonly pending?: string | undefined;
+}
+
+/**
+ * Returns false if there are blockers.
+ *
+ * @param service the running etcd-syncer's status, if there is one
+ */
+export async function undoPromotion(
+  method: UndoMethod,
+  service: Status | undefined,
+  flags: UndoFlags,
+): Promise<boolean> {
+  const result = await carryOut(method, service, flags);
+  printResult(flags, result, () => textOf(endLines(result)));
+  return result.outcome !== 'not-ready';
+}
+
+async function carryOut(
+  method: UndoMethod,
+  service: Status | undefined,
+  flags: UndoFlags,
+): Promise<UndoResult> {
+  const { plan } = method;
+  if (plan === undefined)
+    return { outcome: 'not-promoted', pending: flags.dryRun ? undefined : await method.follow() };
+  (flags.json ? process.stderr : process.stdout).write(textOf(planLines(plan, service)));
+  if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
+  if (flags.dryRun) return { outcome: 'ready', plan };
+  const id = plan.standby_cluster_id;
+  if ((flags.clusterId?.toString(16) ?? (plan.rehearsal ? id : undefined)) !== id) {
+    const text = `clients may have moved to the promoted cluster. To discard their writes, confirm its ID with --cluster-id=${id}`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  await confirm(`Discard what clients have written to cluster ${id}?`, flags);
+  const saved = await method.carryOut();
+  return { outcome: 'undone', plan, saved, pending: await method.follow() };
+}
+
+/** See `UndoMethod.follow`. */
+export async function followCatchUp(
+  readService: ReadService,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  for (let progressMs = performance.now(); ; await pause(POLL_MS, signal)) {
+    const { phase, verdict } = (await readService()) ?? {};
+    if (phase === 'replicating') return undefined;
+    const isWorking = phase === 'bootstrapping' || phase === 'catching-up';
+    if (isWorking && verdict?.state !== 'bad') progressMs = performance.now();
+    if (performance.now() - progressMs < MAX_TROUBLE_MS) continue;
+    return verdict ? `etcd-syncer reports "${verdict.text}"` : 'etcd-syncer does not respond';
+  }
+}
+
+function planLines(plan: UndoPlan, service: Status | undefined): string[] {
+  const { rehearsal, promoted_at, source_cluster_id, standby_cluster_id, blockers } = plan;
+  const since = promoted_at === undefined ? '' : ` at ${promoted_at}`;
+  return [
+    `Source:  cluster ${source_cluster_id}`,
+    `Standby: cluster ${standby_cluster_id}, promoted${since}${rehearsal ? ' for a rehearsal' : ''}`,
+    ...(rehearsal ? [] : useLines(plan, service)),
+    ...(blockers.length > 0
+      ? blockers.map(text => `Blocker: ${text}`)
+      : ["The standby's own writes will be saved and discarded, and replication will catch up."]),
+    ...plan.warnings.map(text => `Warning: ${text}`),
+  ];
+}
+
+/** Shows whether clients have moved to the promoted cluster. */
+function useLines({ later_revisions: later }: UndoPlan, service: Status | undefined): string[] {
+  const writtenAt = service?.old_source?.promoted_last_client_write_at;
+  const isInUse = writtenAt !== undefined && Date.now() - Date.parse(writtenAt) < RECENT_WRITE_MS;
+  return [
+    ...lastWriteLines(service?.old_source),
+    later !== undefined &&
+      later > 0 &&
+      `The promoted cluster has up to ${formatCountOf(later, 'revision')} of its own.`,
+    isInUse &&
+      'Warning: clients have written to the promoted cluster in the last five minutes. To keep their writes, run `etcd-syncer failback` instead.',
+  ].filter(line => line !== false);
+}
+
+function endLines({ outcome, saved, pending }: UndoResult): string[] {
+  if (outcome === 'ready' || outcome === 'not-ready') return [outcome.replace('-', ' ')];
+  const lost = saved?.compacted_revision;
+  return [
+    saved &&
+      `Saved ${formatCountOf(saved.changes, 'change')}: ${join(saved.folder, 'changes.jsonl')}`,
+    lost &&
+      `Warning: the standby had compacted revision ${lost}, so the changes up to it lack deletions and overwritten values.`,
+    outcome === 'undone' ? 'The promotion is undone.' : 'The standby is not promoted.',
+    pending && `It is not known to have caught up, because ${pending}.`,
+    outcome === 'undone' && pending === undefined && 'The standby has caught up with the source.',
+  ].filter(line => typeof line === 'string');
+}
+
+function textOf(lines: readonly string[]): string {
+  return lines.map(line => `${printable(line)}\n`).join('');
+}

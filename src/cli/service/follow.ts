@@ -1,0 +1,59 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import type { Status } from '../../server/status/status.ts';
+import { fetchStatus } from '../inspect/status.ts';
+
+const INTERVAL_GROWTH = 1.02;
+
+export interface Polling {
+  readonly intervalMs: number;
+  /** If set, the interval grows to this, so that polling does not slow down a long operation. */
+  readonly maxIntervalMs?: number;
+  /** How long etcd-syncer may stay unreachable, counted from its last response. */
+  readonly maxOutageMs: number;
+  /** Returns the error message for a longer outage, given why the last request failed. */
+  readonly outageText: (reason: string) => string;
+  readonly signal?: AbortSignal;
+}
+
+export interface Output {
+  write(text: string): unknown;
+}
+
+/**
+ * Follows an operation of the running etcd-syncer: polls /status until `onPoll` returns a result.
+ * While the process is unreachable, `onPoll` gets undefined. Throws STATUS_UNREACHABLE once that
+ * has lasted for `maxOutageMs`.
+ */
+export async function follow<Result>(
+  running: Pick<RunningSyncer, 'call'>,
+  { intervalMs, maxIntervalMs = intervalMs, maxOutageMs, outageText, signal }: Polling,
+  onPoll: (status: Status | undefined) => Result | undefined | Promise<Result | undefined>,
+): Promise<Result> {
+  let respondedMs = performance.now();
+  for (let waitMs = intervalMs; ; await sleep(waitMs)) {
+    waitMs = Math.min(maxIntervalMs, waitMs * INTERVAL_GROWTH);
+    signal?.throwIfAborted();
+    const status = await fetchStatus(running).catch((error: unknown) => {
+      if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
+      if (performance.now() - respondedMs < maxOutageMs) return undefined;
+      // The cause is omitted, because `promote` takes a refused connection as its cue to do the
+      // work itself, and the operator may have killed the process to stop the promotion.
+      throw new SyncerError('STATUS_UNREACHABLE', outageText(errorText(error)));
+    });
+    if (status !== undefined) respondedMs = performance.now();
+    const result = await onPoll(status);
+    if (result !== undefined) return result;
+  }
+}
+
+/** Returns a function that prints a line, escaped, unless it repeats the previous one. */
+export function stepPrinter(output: Output): (line: string) => void {
+  let shown: string | undefined;
+  return line => {
+    if (line !== shown) output.write(`${printable(line)}\n`);
+    shown = line;
+  };
+}

@@ -1,0 +1,37 @@
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Status } from '../../server/status/status.ts';
+import { stderrLogger } from '../terminal/command-io.ts';
+import { configOf } from '../options/command-options.ts';
+import { fetchStatus } from '../inspect/status.ts';
+import { givenOptions, openTarget } from './target.ts';
+
+/* For commands that work through the service in replica mode, and by themselves in mirror mode. */
+
+/** A command for replica mode needs no --mode, so without one the running process decides. */
+export async function isMirror(flags: Record<string, unknown>): Promise<boolean> {
+  const config = configOf(flags);
+  const given = givenOptions(flags);
+  if (given.has('mode') || config.source !== 'raft') return config.mode === 'mirror';
+  const status = await readService(flags);
+  return status === undefined ? given.has('destEndpoints') : status.mode !== 'replica';
+}
+
+/** Returns the status of the active instance, or undefined if none responds. */
+export async function readService(flags: Record<string, unknown>): Promise<Status | undefined> {
+  const config = configOf(flags);
+  const logger = stderrLogger(config);
+  try {
+    using running = await openTarget(config, givenOptions(flags), logger);
+    // While the direction changes, no instance is active.
+    return await running.readActiveStatus().catch(() => fetchStatus(running));
+  } catch (error) {
+    logger.debug({ reason: errorText(error) }, 'no running etcd-syncer has reported its status');
+    return undefined;
+  }
+}
+
+export function adviseStart(error: unknown): never {
+  if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
+  const text = `${errorText(error)}. After a promotion, start etcd-syncer with its usual options and --after-promote, then repeat this command. In mirror mode, give this command those options instead`;
+  throw new SyncerError('STATUS_UNREACHABLE', text, {}, { cause: error });
+}

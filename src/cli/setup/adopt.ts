@@ -1,0 +1,78 @@
+import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import { refuseUnsafeOptions } from '../../config/applicability.ts';
+import { contextOf } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { startCommand } from '../../config/systemd.ts';
+import type { AdoptRequest } from '../../replica/core/adoption-guards.ts';
+import { type AdoptReport, adoptDestination } from '../../replica/setup/adopt.ts';
+import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
+import { confirm } from '../terminal/confirm.ts';
+import { modeOf } from '../modes.ts';
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer adopt --config=/etc/etcd-syncer/config.yaml --overwrite=cdf818194e3a8c32 --dry-run
+  etcd-syncer adopt --config=/etc/etcd-syncer/config.yaml --overwrite=cdf818194e3a8c32
+
+\`run\` adopts an empty cluster by itself. Use this command to convert a mirror, to start again after a divergence,
+or to confirm the direction if the source is empty too. Stop etcd-syncer first, and use the host and options of
+\`run\`. It saves the destination's data in --data-dir, removes the old learner and local log, and leaves the
+destination without a leader. The next \`run\` replaces its data; until then, \`leave --release-standby\` gives it back.
+
+Exit code 0: adopted, or ready in a dry run; 3: refused or rolled back, with the reason in the output.`;
+
+interface AdoptFlags extends AdoptRequest {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly json?: boolean;
+}
+
+export function adoptCommand(parent: Command): void {
+  addOptions(parent.command('adopt'), 'run')
+    .description('make a cluster that has data the standby, after saving that data (replica mode)')
+    .option('--overwrite <cluster-id>', "the destination's cluster ID, in hex", parseClusterId)
+    .option('--force', 'with --overwrite: also replace data that is not a copy of the source')
+    .option('--dry-run', 'show the plan without changing anything')
+    .option('--yes', 'do not ask for confirmation')
+    .option('--json', 'print the result as a JSON object')
+    .addHelpText('after', EXAMPLES)
+    .action(async (flags: Record<string, unknown> & AdoptFlags) => {
+      const loaded = settingsOf(flags);
+      const { config } = loaded;
+      if (config.mode !== 'replica')
+        throw new SyncerError('CONFIG_INVALID', 'adopt needs --mode=replica');
+      if (flags.force && flags.overwrite === undefined)
+        throw new SyncerError('CONFIG_INVALID', '--force needs --overwrite');
+      refuseUnsafeOptions(loaded);
+      modeOf(config).validateOptions(config);
+      await modeOf(config).validateFiles(config, process.env);
+
+      const question = "Replace the destination's data with the source's?";
+      const report = await adoptDestination(contextOf(config, stderrLogger(config)), {
+        ...flags,
+        confirm: plan => confirm(`${reportText(plan, config)}${question}`, flags),
+        signal: interruptSignal('it was interrupted'),
+      });
+      printResult(flags, report, () => reportText(report, config));
+    });
+}
+
+function reportText(report: AdoptReport, { ha, config }: Config): string {
+  const { source, destination, virtual_members, warnings, adopted, saved } = report;
+  const others = ha ? ' Then start the other instances with empty data directories.' : '';
+  return [
+    `Cluster ${destination} ${adopted ? 'is now' : 'can become'} the standby of cluster ${source}.`,
+    `  members          ${report.members.join(', ')}`,
+    ...(report.contents === undefined ? [] : [`  its data         ${report.contents}`]),
+    `  virtual members  ${virtual_members.join(', ')}`,
+    ...(saved === undefined ? [] : [`  saved in         ${saved}`]),
+    ...warnings.map(text => `  warning: ${text}`),
+    ...(adopted ? [`To seed it, start etcd-syncer: ${startCommand(config)}.${others}`] : []),
+    '',
+  ]
+    .map(printable)
+    .join('\n');
+}

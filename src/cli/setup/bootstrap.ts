@@ -1,0 +1,214 @@
+import { existsSync } from 'node:fs';
+import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { limitHeapGrowth } from '../../base/util/heap.ts';
+import { contextOf } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { requireEndpoints, requireMirrorConfig } from '../../config/required.ts';
+import { Bootstrap, type BootstrapReport } from '../../mirror/bootstrap/bootstrap.ts';
+import { MirrorMode } from '../../mirror/mirror-mode.ts';
+import { Server } from '../../server/server.ts';
+import { requireCreatable } from '../../storage/snapshot/new-file.ts';
+import { printResult, stderrLogger, stopOnSignal } from '../terminal/command-io.ts';
+import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
+import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
+import { logPreflight } from './log-preflight.ts';
+import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
+import { ProgressBar } from '../terminal/progress-bar.ts';
+import { parseMembers } from '../terminal/shell-commands.ts';
+import { sourceOf } from '../sources.ts';
+import { inMirrorDirection } from '../stored-direction.ts';
+
+/*
+ * The `bootstrap` command, which makes the initial copy ("seeds" the destination) in mirror mode
+ * and then exits. It either writes a snapshot file to a running destination (--snapshot),
+ * replicates until the destination has caught up (--from-source), or builds a database file from
+ * which a new destination cluster is restored (--standby-out).
+ */
+
+const POLL_MS = 100;
+
+const EXAMPLES = `
+Examples:
+  etcdctl snapshot save backup.db
+  etcd-syncer bootstrap --snapshot=backup.db --source-endpoints=10.0.0.1:2379 \\
+    --dest-endpoints=10.1.0.1:2379 --data-dir=/var/lib/etcd-syncer --dry-run
+  etcd-syncer bootstrap --from-source --source-endpoints=10.0.0.1:2379 \\
+    --data-dir=/var/lib/etcd-syncer --standby-out=standby.db \\
+    --initial-cluster=s1=https://10.1.0.1:2380,s2=https://10.1.0.2:2380,s3=https://10.1.0.3:2380
+  etcd-syncer bootstrap --from-source --join --source-endpoints=10.0.0.1:2379 \\
+    --dest-endpoints=10.1.0.1:2379 --data-dir=/var/lib/etcd-syncer
+
+To resume an interrupted bootstrap, run the same command again (omit --snapshot-out if that file already
+exists). Afterwards, \`etcd-syncer run\` with the same data directory continues from where it finished.`;
+
+interface BootstrapFlags extends StandbyFlags {
+  readonly snapshot?: string;
+  readonly fromSource?: boolean;
+  readonly snapshotOut?: string;
+  readonly clusterId?: bigint;
+  readonly dryRun?: boolean;
+  readonly json?: boolean;
+}
+
+export function bootstrapCommand(parent: Command): void {
+  addOptions(parent.command('bootstrap'), 'bootstrap')
+    .description('seed a destination from a snapshot, or build the database file for a new standby')
+    .option(
+      '--snapshot <file>',
+      'a file from `etcdctl snapshot save`, or the database of a stopped member',
+    )
+    .option(
+      '--from-source',
+      'seed from the running source, using the snapshot or log that its leader sends to the learner; with --standby-out, take a snapshot instead',
+    )
+    .option(
+      '--snapshot-out <file>',
+      "with --from-source: save the leader's snapshot, if it sends one, as a backup file",
+    )
+    .option(
+      '--cluster-id <hex>',
+      "the source's cluster ID, if the source is unreachable",
+      parseClusterId,
+    )
+    .option(
+      '--dry-run',
+      'with --snapshot: show what would change without writing to the destination',
+    )
+    .option(
+      '--standby-out <file>',
+      'write a database file from which `etcdutl snapshot restore` creates a new standby',
+    )
+    .option(
+      '--initial-cluster <members>',
+      'with --standby-out: name=peer-URL of each standby member, used in the restore commands that are printed',
+      parseMembers,
+    )
+    .option(
+      '--standby-revision <n>',
+      "with --standby-out: the standby's initial revision, which must exceed any that the source will ever reach (default: 10^12 above the source's, rounded up)",
+      parseCount,
+    )
+    .option('--json', 'print the result as a JSON object')
+    .addHelpText('after', EXAMPLES)
+    .action(async (options: Record<string, unknown> & BootstrapFlags) => {
+      limitHeapGrowth();
+      const config = await inMirrorDirection(await loadKeyConfig(options));
+      requireMirror('bootstrap', config);
+      validateFlags(options);
+      if (options.standbyOut === undefined) requireEndpoints('dest', config);
+      else if (options.snapshot === undefined) requireEndpoints('source', config);
+      const logger = stderrLogger(config);
+      if (options.standbyOut !== undefined) await buildNewStandby(config, options, logger);
+      else if (options.snapshot === undefined) await fromSource(config, options, logger);
+      else await bootstrapFromFile(config, options, options.snapshot, logger);
+    });
+}
+
+function validateFlags(flags: BootstrapFlags): void {
+  const conflict = findFlagConflict(flags);
+  if (conflict !== undefined) throw new SyncerError('CONFIG_INVALID', conflict);
+}
+
+function findFlagConflict(flags: BootstrapFlags): string | undefined {
+  const { snapshot, fromSource, dryRun, snapshotOut, standbyOut } = flags;
+  if ((snapshot === undefined) !== (fromSource === true)) {
+    return 'specify exactly one of --snapshot and --from-source';
+  }
+  if (dryRun === true && snapshot === undefined) return '--dry-run needs --snapshot';
+  if (snapshotOut !== undefined && fromSource !== true) return '--snapshot-out needs --from-source';
+  if (standbyOut === undefined) {
+    const isForStandby = flags.initialCluster !== undefined || flags.standbyRevision !== undefined;
+    return isForStandby ? '--initial-cluster and --standby-revision need --standby-out' : undefined;
+  }
+  if (snapshotOut !== undefined) return '--standby-out cannot be combined with --snapshot-out';
+  return dryRun === true ? '--standby-out cannot be combined with --dry-run' : undefined;
+}
+
+async function bootstrapFromFile(
+  config: Config,
+  flags: BootstrapFlags,
+  snapshot: string,
+  logger: Logger,
+): Promise<void> {
+  const bootstrap = new Bootstrap({
+    config,
+    environment: process.env,
+    logger,
+    snapshot,
+    clusterId: flags.clusterId,
+    identify: sourceOf(config).identify,
+    dryRun: flags.dryRun === true,
+  });
+  stopOnSignal(() => bootstrap.stop());
+  using _ = new ProgressBar(process.stderr, () => bootstrap.progress);
+  const report = await bootstrap.run();
+  // JSON cannot hold a 64-bit ID as a number.
+  const clusterId = report.clusterId.toString(16);
+  printResult(flags, { ...report, clusterId }, () => reportText(report, flags));
+}
+
+/**
+ * Replicates until the destination has caught up, then stops. The source's leader decides whether
+ * to send a snapshot or its log.
+ */
+async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger): Promise<void> {
+  await requireMirrorConfig(config, process.env);
+  // Reject an existing file up front. Failing later would make the leader resend its snapshot over
+  // and over.
+  if (flags.snapshotOut !== undefined) await requireCreatable(flags.snapshotOut);
+  const context = contextOf(config, logger);
+  const server = new Server(context, run => new MirrorMode(run, sourceOf(config), flags));
+  const stopPreflight = new AbortController();
+  const preflight = logPreflight(context, stopPreflight.signal);
+  stopOnSignal(() => server.stop());
+  using _ = new ProgressBar(process.stderr, () => server.status().bootstrap);
+  let caughtUpIndex: number | undefined;
+  const timer = setInterval(() => {
+    const { phase, positions } = server.status();
+    if (phase !== 'replicating' || caughtUpIndex !== undefined) return;
+    caughtUpIndex = positions.confirmed;
+    server.stop();
+  }, POLL_MS);
+  try {
+    await server.run();
+  } finally {
+    clearInterval(timer);
+    stopPreflight.abort();
+    await preflight;
+  }
+  if (caughtUpIndex === undefined)
+    throw new SyncerError(
+      'INTERRUPTED',
+      'interrupted before the destination had caught up: run the same command again to resume',
+    );
+  if (flags.snapshotOut !== undefined && !existsSync(flags.snapshotOut)) {
+    logger.warn(
+      `the leader sent its log instead of a snapshot, so ${flags.snapshotOut} was not written`,
+    );
+  }
+  process.stdout.write(
+    flags.json === true
+      ? `${JSON.stringify({ index: caughtUpIndex })}\n`
+      : `The destination is at entry ${caughtUpIndex}.\n`,
+  );
+}
+
+function reportText(report: BootstrapReport, { dryRun }: BootstrapFlags): string {
+  const { clusterId, index, revision, preview, checkpoint, operations } = report;
+  const from = `Snapshot: entry ${index}, revision ${revision}, cluster ${clusterId.toString(16)}.\n`;
+  if (preview === undefined) {
+    const position = `${from}The destination is at entry ${checkpoint}`;
+    if (!report.comparisonDue) return `${position}; ${operations} puts and deletes were applied.\n`;
+    return dryRun === true
+      ? `${position} and must be compared with the source.\nThis snapshot is too old to show what would change; use a newer one. Nothing was written.\n`
+      : `${position}; ${operations} puts and deletes were applied.\nIt must still be compared with the source. The next \`run\` does that, and may delete keys.\n`;
+  }
+  const { keys, puts, deletes, leaseGrants, authChanges } = preview;
+  const auth =
+    authChanges === undefined
+      ? 'users and roles are skipped'
+      : `${authChanges} user and role changes`;
+  return `${from}Planned for ${keys} keys: ${puts} puts, ${deletes} deletes; ${leaseGrants} leases to grant; ${auth}. Nothing was written.\n`;
+}

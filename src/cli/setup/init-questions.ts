@@ -1,0 +1,55 @@
+import { createInterface } from 'node:readline';
+import { Writable } from 'node:stream';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
+import { type InitFlags, MissingInput, type Question } from '../../init/request.ts';
+import type { Terminal } from '../terminal/confirm.ts';
+
+/**
+ * Repeats `attempt` with the answer to each question that it raises. Without a terminal, the error
+ * is passed on, and names the flag.
+ */
+export async function withAnswers<T>(
+  given: InitFlags,
+  attempt: (flags: InitFlags) => Promise<T>,
+  terminal: Terminal = { input: process.stdin, output: process.stderr },
+): Promise<T> {
+  for (let flags = given; ; ) {
+    try {
+      return await attempt(flags);
+    } catch (error) {
+      if (!(error instanceof MissingInput) || terminal.input.isTTY !== true) throw error;
+      const { question } = error;
+      const answer = flags[question.answers] === undefined ? await ask(question, terminal) : '';
+      if (answer === '') throw error;
+      flags = { ...flags, [question.answers]: answer };
+    }
+  }
+}
+
+async function ask(question: Question, terminal: Terminal): Promise<string | boolean> {
+  const text = question.text.split('\n').map(printable).join('\n');
+  if (question.kind === 'secret') return await readLine(`${text} `, terminal, false);
+  if (question.kind === 'text') return (await readLine(`${text} `, terminal, true)).trim();
+  return /^y(es)?$/i.test((await readLine(`${text} [y/N] `, terminal, true)).trim());
+}
+
+/** Throws INTERRUPTED after Ctrl-C or Ctrl-D. */
+async function readLine(
+  prompt: string,
+  { input, output }: Terminal,
+  echoes: boolean,
+): Promise<string> {
+  const silence = new Writable({ write: (_chunk, _encoding, done) => done() });
+  // This turns off the terminal's own echo, so it must come before the prompt.
+  const lines = createInterface({ input, output: echoes ? output : silence, terminal: true });
+  if (!echoes) output.write(prompt);
+  const line = await new Promise<string | undefined>(resolve => {
+    lines.once('close', () => resolve(undefined));
+    lines.question(prompt, resolve);
+  });
+  lines.close();
+  if (!echoes || line === undefined) output.write('\n');
+  if (line === undefined) throw new SyncerError('INTERRUPTED', 'no answer: nothing was written');
+  return line;
+}

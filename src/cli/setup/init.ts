@@ -1,0 +1,172 @@
+import { resolve } from 'node:path';
+import { type Command, InvalidArgumentError } from 'commander';
+import type { Finding } from '../../base/errors/finding.ts';
+import { printable } from '../../base/util/printable.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
+import { refuseUnsafeOptions } from '../../config/applicability.ts';
+import { type LoadedConfig, loadConfig, loadSettings } from '../../config/load.ts';
+import { type Config, environmentName } from '../../config/options.ts';
+import { completeCommands } from '../../config/suggestions.ts';
+import { isServiceConfig } from '../../config/systemd.ts';
+import { path } from '../../config/values.ts';
+import { configWarnings } from '../../config/warnings.ts';
+import { firewallRules } from '../../init/firewall.ts';
+import type { Outcome } from '../../init/init.ts';
+import type { Cluster } from '../../init/plan.ts';
+import { type InitFlags, SIDE_NAMES, SIDES } from '../../init/request.ts';
+import { printLines, stderrLogger } from '../terminal/command-io.ts';
+import { addOptions } from '../options/command-options.ts';
+import { LOCAL_CONFIG } from '../options/find-options.ts';
+import { withAnswers } from './init-questions.ts';
+import { completeConfig } from '../options/load-config.ts';
+import { modeOf } from '../modes.ts';
+import { printFinding, runChecks } from './preflight.ts';
+import { completeCommandsWith } from '../terminal/runnable.ts';
+
+const EXIT_NOT_READY = 3;
+const START_SERVICE = 'systemctl daemon-reload && systemctl enable --now etcd-syncer';
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer init --source-endpoints=http://10.0.0.1:2379 --dest-endpoints=http://10.1.0.1:2379
+  etcd-syncer init --source-endpoints=https://10.0.0.1:2379 --source-pki=primary/etcd \\
+    --dest-endpoints=https://10.1.0.1:2379 --dest-pki=standby/etcd --issue-certificates
+
+Run it on etcd-syncer's host. It changes neither cluster, and overwrites no file. It chooses
+--source and --mode unless they are given. Any option of \`run\` is copied to the file, and so are
+the ETCDCTL_* variables, for the source.
+
+Exit code 0: ready to run; 2: a flag is missing or wrong; 3: not ready, as the output explains.`;
+
+export function initCommand(parent: Command): void {
+  addOptions(parent.command('init'), 'run')
+    .description('look at both clusters, and write a configuration file for them')
+    .option('--out <file>', `the file to write (default: ${LOCAL_CONFIG})`, parsePath)
+    .option(
+      '--source-pki <dir>',
+      "folder with the source's ca.crt, like /etc/kubernetes/pki/etcd",
+      parsePath,
+    )
+    .option('--dest-pki <dir>', 'the same for the destination', parsePath)
+    .option('--issue-certificates', "sign etcd-syncer's certificates with each folder's ca.key")
+    .addHelpText('after', EXAMPLES)
+    .action(async (options: InitFlags & { readonly out?: string }) => {
+      // A configuration file is the output here, and is never read.
+      const { out: outFlag, config: configFlag, ...given } = options;
+      const { [environmentName('config')]: configVariable, ...environment } = process.env;
+      const out = outFlag ?? parsePath(String(configFlag ?? (configVariable || LOCAL_CONFIG)));
+      const logger = stderrLogger({ ...loadConfig(given, environment), logLevel: 'error' });
+      // Help and completion load every command, and should not wait for the X.509 library.
+      const { initialize } = await import('../../init/init.ts');
+      const outcome = await withAnswers(given, flags =>
+        initialize({ out, flags, environment, logger, validate }),
+      );
+      const isReady = await (outcome.kind === 'written'
+        ? checkAndReport(outcome, out)
+        : reportRequests(outcome));
+      if (!isReady) process.exitCode = EXIT_NOT_READY;
+    });
+}
+
+function parsePath(text: string): string {
+  const { data, error } = path.safeParse(text);
+  if (data === undefined) throw new InvalidArgumentError(`${error?.issues[0]?.message}.`);
+  return resolve(data);
+}
+
+function validate(loaded: LoadedConfig): void {
+  refuseUnsafeOptions(loaded);
+  modeOf(loaded.config).validateOptions(loaded.config);
+}
+
+async function reportRequests({ identities }: Outcome & { kind: 'unsigned' }): Promise<false> {
+  const steps = SIDES.flatMap(side => {
+    const identity = identities[side];
+    if (identity === undefined) return [];
+    return [
+      `Have the ${SIDE_NAMES[side]}'s CA sign this request, keeping its extensions. With OpenSSL 3, beside ca.key:`,
+      `  openssl x509 -req -CA ca.crt -CAkey ca.key -days 365 -copy_extensions copy -in ${shellQuote(identity.request)} -out ${shellQuote(identity.cert)}`,
+    ];
+  });
+  await print([
+    'Wrote signing requests, and no configuration yet.',
+    '',
+    ...steps,
+    '',
+    'Next: put each certificate at its -out path on this host, and repeat this command.',
+  ]);
+  return false;
+}
+
+/** Runs `preflight` on the file as written, and returns true if it finds no error. */
+async function checkAndReport(
+  { facts, plan, dropIn }: Outcome & { kind: 'written' },
+  out: string,
+): Promise<boolean> {
+  const issued = Object.values(facts.identities).map(({ cert }) => cert);
+  await print([
+    `Wrote ${out}, which gives the reason for each setting.`,
+    ...plan.summary.map(reason => `  ${reason}`),
+    ...(issued.length === 0
+      ? []
+      : [`  It uses ${issued.join(' and ')}, and no file in the PKI folders.`]),
+    ...(dropIn === undefined
+      ? []
+      : [`  ${dropIn} passes the private files to the service. They must stay in place.`]),
+    '',
+  ]);
+
+  completeCommandsWith(text => completeCommands(text, { config: out }));
+  // The findings are the result. Log lines about trial connections would only distract.
+  const loaded = loadSettings({ config: out, logLevel: 'error' }, process.env);
+  const config = await completeConfig(loaded.config);
+  const onFinding = (finding: Finding): void => {
+    if (finding.state === 'error' || finding.state === 'warning') printFinding(finding);
+  };
+  for (const finding of configWarnings(loaded, process.env)) onFinding(finding);
+  const findings = await runChecks(config, onFinding);
+  const isReady = findings.every(({ state }) => state !== 'error');
+
+  await print([
+    isReady ? 'Preflight passed.' : 'Preflight failed.',
+    '',
+    'Firewalls must allow TCP:',
+    ...firewallRules(config, facts).map(rule => `  ${rule}`),
+    '',
+    ...nextStep(findings, config, facts.dest, out),
+  ]);
+  return isReady;
+}
+
+function nextStep(
+  findings: readonly Finding[],
+  { mode }: Config,
+  { clusterId, contents }: Cluster,
+  out: string,
+): readonly string[] {
+  const errors = findings.filter(({ state }) => state === 'error');
+  const command = (name: string): string => `  etcd-syncer ${name} --config=${shellQuote(out)}`;
+  const start = isServiceConfig(out) ? `  ${START_SERVICE}` : command('run');
+  if (errors.length === 0) return ['Next:', start];
+  if (errors.some(({ code }) => code === 'SOURCE_CLUSTER_MISMATCH'))
+    return [
+      "Next: the data directory is another pair's. If that pair has ended, empty it and check again:",
+      command('reset'),
+      command('preflight'),
+    ];
+  if (mode === 'replica' && contents?.wasWritten === true)
+    return [
+      "Next: stop the destination's clients, and replace its data. This saves it, and asks first:",
+      command(`adopt --overwrite=${clusterId.toString(16)} --force`),
+      'Then start etcd-syncer:',
+      start,
+    ];
+  return [
+    'Next: fix the errors, editing the file if needed, and check again:',
+    command('preflight'),
+  ];
+}
+
+function print(lines: readonly string[]): Promise<void> {
+  return printLines(lines.map(printable));
+}

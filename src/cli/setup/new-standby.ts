@@ -1,0 +1,71 @@
+import type { Logger } from '../../base/logger.ts';
+import { printable } from '../../base/util/printable.ts';
+import type { Config } from '../../config/options.ts';
+import { NewStandby, type NewStandbyReport } from '../../mirror/bootstrap/new-standby.ts';
+import { printResult, stopOnSignal } from '../terminal/command-io.ts';
+import { ProgressBar } from '../terminal/progress-bar.ts';
+import { restoreCommands, runCommandOf, type StandbyMember } from '../terminal/shell-commands.ts';
+import { sourceOf } from '../sources.ts';
+
+export interface StandbyFlags {
+  readonly snapshot?: string;
+  readonly clusterId?: bigint;
+  readonly standbyOut?: string;
+  readonly initialCluster?: readonly StandbyMember[];
+  readonly standbyRevision?: number;
+  readonly json?: boolean;
+}
+
+/**
+ * Implements `bootstrap --standby-out`. Builds a database file with the source's data, from which a
+ * new destination cluster (the standby) is restored, and prints the commands that restore it and
+ * start replication.
+ */
+export async function buildNewStandby(
+  config: Config,
+  flags: Record<string, unknown> & StandbyFlags,
+  logger: Logger,
+): Promise<void> {
+  const { snapshot, standbyOut: out = '' } = flags;
+  const standby = new NewStandby({
+    config,
+    environment: process.env,
+    logger,
+    snapshot,
+    clusterId: flags.clusterId,
+    identify: sourceOf(config).identify,
+    out,
+    revision: flags.standbyRevision,
+  });
+  stopOnSignal(() => standby.stop());
+  using _ = new ProgressBar(process.stderr, () => standby.progress);
+  const report = await standby.run();
+  const restore = restoreCommands(out, flags.initialCluster);
+  const run = runCommandOf(flags);
+  const clusterId = report.clusterId.toString(16);
+  const result = { file: out, ...report, clusterId, commands: { restore, run } };
+  printResult(flags, result, () => formatInstructions(out, report, restore, run));
+}
+
+function formatInstructions(
+  out: string,
+  { index, sourceRevision, revision, isAuthOn, held }: NewStandbyReport,
+  restore: readonly string[],
+  run: string,
+): string {
+  const summary = [
+    `${out} contains the source's data at revision ${sourceRevision}, entry ${index}.`,
+    `The standby starts at revision ${revision}${isAuthOn ? ', with auth enabled' : ''}.`,
+    ...held.map(what => `Auth change not applied: ${printable(what)}`),
+  ];
+  return `${summary.join('\n')}
+
+1. Copy the file to each standby member and restore it (on etcd 3.4, use \`ETCDCTL_API=3 etcdctl\` instead of \`etcdutl\`):
+
+  ${restore.join('\n\n  ')}
+
+2. Start etcd on each member with these names, URLs and directories. Before or after that, start etcd-syncer:
+
+  ${run}
+`;
+}

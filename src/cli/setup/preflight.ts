@@ -1,0 +1,109 @@
+import type { Command } from 'commander';
+import type { Finding } from '../../base/errors/finding.ts';
+import { printable } from '../../base/util/printable.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import { refuseUnsafeOptions } from '../../config/applicability.ts';
+import type { Config } from '../../config/options.ts';
+import { configWarnings } from '../../config/warnings.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { addOptions, settingsOf } from '../options/command-options.ts';
+import { completeConfig } from '../options/load-config.ts';
+import { modeOf } from '../modes.ts';
+import { runnable } from '../terminal/runnable.ts';
+import { inMirrorDirection } from '../stored-direction.ts';
+
+const EXIT_FAILED = 3;
+const LABEL = {
+  ok: 'ok',
+  notice: 'notice',
+  warning: 'WARNING',
+  error: 'ERROR',
+  unknown: 'unknown',
+} as const;
+const LABEL_WIDTH = 7;
+const CHECK_WIDTH = 20;
+/**
+ * Maps the published names of some checks to clearer ones for display. `--json` keeps the published
+ * names, because scripts select by them.
+ */
+const CHECK_LABELS: Readonly<Record<string, string>> = {
+  seat: 'learner',
+  'without a seat': 'watch fallback',
+  'our certificates': 'local certificates',
+  'source reaches us': 'inbound from source',
+  'standby reaches us': 'inbound from standby',
+  'limit of bytes': 'max request bytes',
+  'limit of operations': 'max txn ops',
+};
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer preflight --config=/etc/etcd-syncer/config.yaml
+  etcd-syncer preflight --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
+    --listen-peer-urls=http://0.0.0.0:2390 --initial-advertise-peer-urls=http://10.1.0.9:2390 --json
+
+Use the same host and options as for \`run\`, either before starting it or while it is running. Neither cluster
+is changed.
+
+Exit code 0: no errors, possibly warnings; 3: at least one error, printed with its code.`;
+
+export function preflightCommand(parent: Command): void {
+  addOptions(parent.command('preflight'), 'run')
+    .description('check everything that `run` depends on, and print one line per check')
+    .option('--json', 'print the findings as a JSON object')
+    .addHelpText('after', EXAMPLES)
+    .action(async (options: Record<string, unknown>) => {
+      const loaded = settingsOf(options);
+      refuseUnsafeOptions(loaded);
+      const config = await inMirrorDirection(await completeConfig(loaded.config));
+      const mode = modeOf(config);
+      mode.validateOptions(config);
+      await mode.validateFiles(config, process.env);
+      const onFinding = options.json === true ? () => undefined : printFinding;
+      const warnings = configWarnings(loaded, process.env);
+      for (const finding of warnings) onFinding(finding);
+      const findings = [...warnings, ...(await runChecks(config, onFinding))];
+      if (options.json === true) {
+        process.stdout.write(`${JSON.stringify({ findings }, null, 2)}\n`);
+      } else process.stdout.write(`\n${summaryOf(findings)}\n`);
+      if (findings.some(({ state }) => state === 'error')) process.exitCode = EXIT_FAILED;
+    });
+}
+
+export async function runChecks(
+  config: Config,
+  onFinding: (finding: Finding) => void,
+): Promise<Finding[]> {
+  const logger = stderrLogger(config);
+  const signal = interruptSignal('interrupted before all checks had run');
+  const findings: Finding[] = [];
+  const options = { config, environment: process.env, logger, signal, isStandalone: true };
+  for await (const finding of modeOf(config).preflight(options)) {
+    signal.throwIfAborted();
+    onFinding(finding);
+    findings.push(finding);
+  }
+  return findings;
+}
+
+/** Counts the findings, and says what to do next. */
+export function summaryOf(findings: readonly Finding[]): string {
+  const inState = (wanted: Finding['state']): Finding[] =>
+    findings.filter(({ state }) => state === wanted);
+  const [errors, warnings, unknown] = [inState('error'), inState('warning'), inState('unknown')];
+  const counts = [
+    formatCountOf(errors.length, 'error'),
+    formatCountOf(warnings.length, 'warning'),
+    ...(unknown.length > 0 ? [`${unknown.length} unknown`] : []),
+  ].join(', ');
+  const result = `${errors.length > 0 ? 'Not ready' : 'Ready'}: ${formatCountOf(findings.length, 'check')}, ${counts}.`;
+  const code = [...errors, ...warnings].find(finding => finding.code !== undefined)?.code;
+  return code === undefined ? result : `${result} Begin with \`etcd-syncer explain ${code}\`.`;
+}
+
+export function printFinding({ check, state, code, text }: Finding): void {
+  const message = code === undefined ? text : `${code}: ${text}`;
+  const label = LABEL[state].padEnd(LABEL_WIDTH);
+  const name = (CHECK_LABELS[check] ?? check).padEnd(CHECK_WIDTH);
+  process.stdout.write(`${label}  ${name}  ${printable(runnable(message))}\n`);
+}

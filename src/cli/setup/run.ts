@@ -1,0 +1,97 @@
+import type { Command } from 'commander';
+import { captureRuntimeWarnings } from '../../base/console-capture.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { createLogger } from '../../base/logger.ts';
+import type { Configuration } from '../../base/model/configuration.ts';
+import { limitHeapGrowth } from '../../base/util/heap.ts';
+import { refuseUnsafeOptions } from '../../config/applicability.ts';
+import { contextOf } from '../../config/context.ts';
+import { completeCommands } from '../../config/suggestions.ts';
+import { configWarnings } from '../../config/warnings.ts';
+import { Server } from '../../server/server.ts';
+import { addOptions, settingsOf } from '../options/command-options.ts';
+import { completeConfig } from '../options/load-config.ts';
+import { announceService } from '../options/local-services.ts';
+import { logPreflight } from './log-preflight.ts';
+import { modeOf } from '../modes.ts';
+import { chosenConfiguration } from '../options/option-help.ts';
+
+const EXAMPLES: Readonly<Record<Configuration, string>> = {
+  raft: `--join --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
+    --data-dir=/var/lib/etcd-syncer --listen-peer-urls=http://0.0.0.0:2390 \\
+    --initial-advertise-peer-urls=http://10.1.0.9:2390`,
+  watch: `--source=watch --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
+    --data-dir=/var/lib/etcd-syncer`,
+  zookeeper: `--source=zookeeper --source-endpoints=zk1:2888,zk2:2888,zk3:2888 \\
+    --dest-endpoints=10.1.0.1:2379 --data-dir=/var/lib/etcd-syncer`,
+  replica: `--mode=replica --join --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\
+    --data-dir=/var/lib/etcd-syncer --listen-peer-urls=http://10.1.0.9:2390`,
+};
+
+function examplesFor(configuration: Configuration): string {
+  return `Examples:
+  etcd-syncer run ${EXAMPLES[configuration]}
+  etcd-syncer run --config=/etc/etcd-syncer/config.yaml
+`;
+}
+
+export function runCommand(parent: Command): void {
+  addOptions(parent.command('run'), 'run')
+    .description('replicate from the source to the destination until stopped')
+    .addHelpText('before', ({ command }) => examplesFor(chosenConfiguration(command)))
+    .action(async options => {
+      limitHeapGrowth();
+      const loaded = settingsOf(options);
+      const config = await completeConfig(loaded.config);
+      const logger = createLogger({
+        level: config.logLevel,
+        format: config.logFormat,
+        rewrite: text => completeCommands(text, config.serviceFlags),
+      });
+      captureRuntimeWarnings(logger);
+      const context = contextOf(config, logger);
+      const mode = modeOf(config);
+      const server = new Server(context, mode.create);
+      let stopping = false;
+      const stop = (): void => {
+        if (stopping) process.exit(3);
+        stopping = true;
+        logger.info('shutting down after the writes in flight; a second signal exits immediately');
+        server.stop();
+      };
+      // Without this handler, Node.js would exit with its own exit code, and the log would have no
+      // error code.
+      const crash = (error: unknown): never => {
+        const failure = toSyncerError(error);
+        logger.fatal({ code: failure.code, error: failure }, 'unhandled error');
+        process.exit(3);
+      };
+      process.on('uncaughtException', crash);
+      process.on('unhandledRejection', crash);
+      process.on('SIGTERM', stop);
+      process.on('SIGINT', stop);
+      process.on('SIGUSR2', () => {
+        logger.level = logger.level === 'debug' ? config.logLevel : 'debug';
+      });
+      const stopPreflight = new AbortController();
+      let preflight: Promise<void> | undefined;
+      try {
+        // A warning may explain why an option is missing, so they come first.
+        for (const { check, code, text } of configWarnings(loaded, process.env)) {
+          logger.warn({ code, check }, text);
+        }
+        refuseUnsafeOptions(loaded);
+        mode.validateOptions(config);
+        await mode.validateFiles(config, process.env);
+        preflight = logPreflight(context, stopPreflight.signal);
+        await server.run(() => announceService(loaded, process.env, logger));
+      } catch (error) {
+        if (error instanceof SyncerError)
+          logger.fatal({ code: error.code, ...error.details }, error.message);
+        throw error;
+      } finally {
+        stopPreflight.abort();
+        await preflight;
+      }
+    });
+}

@@ -1,0 +1,77 @@
+import { printable } from '../../base/util/printable.ts';
+import type {
+  SwitchoverAttempt,
+  SwitchoverCheck,
+} from '../../server/status/fields/switchover-status.ts';
+
+const FORWARDING = [
+  "Afterwards the old source's clients depend on etcd-syncer, which forwards their writes.",
+  'Its CAs and peer ports then grant root at the new source. To prevent that, run with --forward-writes=false.',
+];
+const READ_ONLY = [
+  'Afterwards the old source is read-only, because of --forward-writes=false.',
+  'Move its clients at once: their writes will fail, and their leases will expire.',
+];
+
+/** How a switchover ended. `seconds` is missing if etcd-syncer restarted after the last step. */
+export interface SwitchoverEnd
+  extends Pick<SwitchoverAttempt, 'from' | 'to' | 'seconds' | 'error'> {
+  readonly outcome: 'completed' | 'rolled-back';
+  /** Absent if another command began the switchover. */
+  readonly plan?: SwitchoverCheck;
+}
+
+/** Formats what a switchover would do, or why it cannot start. */
+export function planText({
+  source,
+  standby,
+  blockers,
+  warnings = [],
+  forwards_writes = true,
+}: SwitchoverCheck): string {
+  const describe = ({ cluster_id, members, client_urls }: typeof source): string =>
+    `cluster ${cluster_id}: ${members.join(', ')} (${client_urls.join(', ')})`;
+  const steps = [
+    `  1. Add ${source.virtual_peer_urls.length} virtual members to the source, at ${source.virtual_peer_urls.join(', ')}.`,
+    '     From here on, the source needs etcd-syncer: if the link between them fails, writes stop until it returns.',
+    '  2. Fence the source, and drain its last writes to the standby. Writes pause at both clusters.',
+    '  3. Make the fence permanent. This is the point of no return.',
+    '  4. Promote the standby, and replicate from it to the old source. Writes resume.',
+    ...(forwards_writes ? FORWARDING : READ_ONLY),
+    "If etcd-syncer runs at the new source's site and is lost with it, fail over with `etcd-syncer promote --accept-loss --standby-only`.",
+  ];
+  return toText([
+    blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',
+    `  source   ${describe(source)}`,
+    `  standby  ${describe(standby)}`,
+    ...(blockers.length === 0 ? steps : blockers.map(text => `  blocker: ${text}`)),
+    ...warnings.map(text => `  warning: ${text}`),
+  ]);
+}
+
+export function endText({ outcome, from, to, seconds, error, plan }: SwitchoverEnd): string {
+  if (outcome === 'completed') {
+    const time = seconds === undefined ? '' : ` after ${seconds.toFixed(1)} s`;
+    return toText([
+      `Switchover complete${time}: cluster ${to} is the source, and cluster ${from} is its standby.`,
+      'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.',
+      ...initialClusterAdvice(from, plan?.source.initial_cluster),
+    ]);
+  }
+  return toText([
+    `Switchover rolled back: cluster ${from} is still the source, and no write was lost.`,
+    ...(error === undefined ? [] : [`  ${error.code}: ${error.message}`]),
+  ]);
+}
+
+/** With its original list, a member that loses its disk would start a second primary. */
+export function initialClusterAdvice(cluster: string, list: string | undefined): readonly string[] {
+  return [
+    `Set this etcd option on the members of cluster ${cluster}, in case one loses its disk. No restart is needed:`,
+    `  --initial-cluster=${list ?? '<replica.initial_cluster in `etcd-syncer status --json`>'}`,
+  ];
+}
+
+function toText(lines: readonly string[]): string {
+  return `${lines.map(printable).join('\n')}\n`;
+}

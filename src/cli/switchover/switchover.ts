@@ -1,0 +1,179 @@
+import { type Command, Option } from 'commander';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { SWITCHOVER_PATHS } from '../../replica/switchover/routes.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import type { Status } from '../../server/status/status.ts';
+import type {
+  SwitchoverCheck,
+  SwitchoverStatus,
+} from '../../server/status/fields/switchover-status.ts';
+import {
+  type ActiveSwitchover,
+  activeSwitchover,
+} from '../../server/status/text/switchover-text.ts';
+import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import { addOptions, configOf } from '../options/command-options.ts';
+import { confirm } from '../terminal/confirm.ts';
+import { findSimultaneous } from '../service/simultaneous.ts';
+import { type Followed, followSwitchover } from './follow.ts';
+import { endText, planText, type SwitchoverEnd } from './report.ts';
+import {
+  describeActiveInstance,
+  givenOptions,
+  openTarget,
+  verifyTarget,
+} from '../service/target.ts';
+
+/*
+ * The `switchover` command. The running etcd-syncer does the work, so a switchover continues if
+ * this command is killed.
+ */
+
+/** Planning contacts every member of both clusters, and has them hash all their keys. */
+const PLAN_TIMEOUT_MS = 300_000;
+const EXIT_NOT_DONE = 3;
+const FOLLOWING = 'A switchover is already in progress: following it.\n';
+
+const EXAMPLES = `
+Examples:
+  etcd-syncer switchover --dry-run --config=/etc/etcd-syncer/config.yaml    # check, and print the plan
+  etcd-syncer switchover --config=/etc/etcd-syncer/config.yaml              # switch over, or back
+  etcd-syncer switchover --abort --config=/etc/etcd-syncer/config.yaml      # roll back the one in progress
+
+Needs a running etcd-syncer with --mode=replica, and contacts it as \`promote\` does. If a switchover is in
+progress, this command follows it instead of starting another. Ctrl-C rolls it back until its point of no return.
+
+Exit code 0: switched over, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back,
+with the reason in the output.`;
+
+interface SwitchoverFlags {
+  readonly dryRun?: boolean;
+  readonly yes?: boolean;
+  readonly abort?: boolean;
+  readonly force?: boolean;
+  readonly json?: boolean;
+}
+
+/** The output of --json. */
+type Result = (SwitchoverEnd | { readonly outcome: 'ready' | 'not-ready' }) & {
+  readonly plan?: SwitchoverCheck;
+};
+
+export function switchoverCommand(parent: Command): void {
+  addOptions(parent.command('switchover'), 'switchover')
+    .description('swap the roles of source and standby, and keep replicating (replica mode)')
+    .option('--dry-run', 'check both clusters and print the plan, without changing anything')
+    .option('--yes', 'do not ask for confirmation')
+    .addOption(
+      new Option('--abort', 'roll back the switchover that is in progress').conflicts('dryRun'),
+    )
+    .addOption(
+      new Option(
+        '--force',
+        'complete a switchover whose source died after it was fenced; every member of the source must be stopped',
+      ).conflicts(['dryRun', 'abort']),
+    )
+    .option('--json', 'print the result as a JSON object')
+    .addHelpText('after', EXAMPLES)
+    .action(async (flags: Record<string, unknown> & SwitchoverFlags) => {
+      const config = configOf(flags);
+      const logger = stderrLogger(config);
+      const given = givenOptions(flags);
+      using running = await openTarget(config, given, logger);
+      const status = requireSupported(await verifyTarget(running, config, given, logger));
+      const active = activeSwitchover(status);
+      const result = await (active === undefined || flags.dryRun === true
+        ? startOrFollow(running, status, flags)
+        : join(running, { ...active, count: status.count }, flags));
+      printResult(flags, { url: running.url, ...result }, () =>
+        'from' in result ? endText(result) : '',
+      );
+      const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
+      if (!wanted.includes(result.outcome)) process.exitCode = EXIT_NOT_DONE;
+    });
+}
+
+function requireSupported({ mode, switchover, ha, version }: Status): SwitchoverStatus {
+  if (mode !== 'replica')
+    throw refused(
+      'a switchover needs --mode=replica, because only there do both clusters have the same log: in mirror mode, use `etcd-syncer promote`',
+    );
+  if (ha?.role === 'standby') throw refused(describeActiveInstance(ha));
+  if (switchover === undefined)
+    throw refused(`the running etcd-syncer ${version} cannot switch over: upgrade and restart it`);
+  return switchover;
+}
+
+/** Starts a switchover, or follows the one that a simultaneous command starts first. */
+async function startOrFollow(
+  running: RunningSyncer,
+  { count, attempt: known }: SwitchoverStatus,
+  flags: SwitchoverFlags,
+): Promise<Result> {
+  if (flags.abort === true || flags.force === true) throw refused('no switchover is in progress');
+  try {
+    return await start(running, count, flags);
+  } catch (error) {
+    const { code } = toSyncerError(error);
+    const busyCode = 'SWITCHOVER_UNDER_WAY';
+    if (flags.dryRun === true || (code !== busyCode && code !== 'SWITCHOVER_REFUSED')) throw error;
+    const interrupted = interruptSignal('the command was interrupted');
+    const { from, to } = await findSimultaneous(
+      running,
+      error,
+      {
+        busyCode,
+        check: () => post(running, SWITCHOVER_PATHS.check),
+        attemptOf: status => status.switchover?.attempt,
+        known,
+      },
+      interrupted,
+    );
+    process.stderr.write(FOLLOWING);
+    return await followSwitchover(running, { from, to, count }, interrupted);
+  }
+}
+
+async function start(
+  running: RunningSyncer,
+  count: number,
+  flags: SwitchoverFlags,
+): Promise<Result> {
+  const plan = (await post(running, SWITCHOVER_PATHS.check)) as SwitchoverCheck;
+  (flags.json === true ? process.stderr : process.stdout).write(planText(plan));
+  if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
+  if (flags.dryRun === true) return { outcome: 'ready', plan };
+  await confirm('Switch over now?', flags);
+  const [from, to] = [plan.source.cluster_id, plan.standby.cluster_id];
+  const interrupted = interruptSignal('the command was interrupted');
+  await post(running, SWITCHOVER_PATHS.begin, { from });
+  return { ...(await followSwitchover(running, { from, to, count }, interrupted)), plan };
+}
+
+/** Follows the switchover that is in progress, after aborting or forcing it if requested. */
+async function join(
+  running: RunningSyncer,
+  { from, to, step, count }: ActiveSwitchover & Followed,
+  flags: SwitchoverFlags,
+): Promise<Result> {
+  if (flags.abort === true) await post(running, SWITCHOVER_PATHS.abort);
+  else if (flags.force === true) {
+    if (step !== 'claiming') throw refused('no switchover is waiting for a fenced source');
+    await confirm(
+      `--force promotes the standby without the source's confirmation. If cluster ${from} is only cut off, it could accept writes too. Are all of its members stopped?`,
+      flags,
+    );
+    await post(running, SWITCHOVER_PATHS.force);
+  } else process.stderr.write(FOLLOWING);
+  const interrupted = interruptSignal('the command was interrupted');
+  return await followSwitchover(running, { from, to, count }, interrupted);
+}
+
+async function post(running: RunningSyncer, path: string, body: unknown = {}): Promise<unknown> {
+  const timeoutMs = PLAN_TIMEOUT_MS;
+  return await running.call({ method: 'POST', path, body, asOperator: true, timeoutMs });
+}
+
+function refused(reason: string): SyncerError {
+  return new SyncerError('SWITCHOVER_REFUSED', reason);
+}

@@ -1,0 +1,22 @@
+import { formatCountOf } from '../../../base/util/units.ts';
+
+/** Mirror mode: whether other clients have changed replicated keys at the destination. */
+export interface AuditStatus {
+  /** The age of the latest complete answer. Absent until there is one. */
+  readonly seconds?: number | undefined;
+  /** At most 10,000. */
+  readonly changed_keys: number;
+  readonly examples: readonly string[];
+  /** True while all keys must be compared, because the other clients' writes are compacted. */
+  readonly comparing_all: boolean;
+  /** Why the latest attempt failed. */
+  readonly failure?: string | undefined;
+  /** After a failback: a key that a client has put within the pair's scope, and that the source lacks. */
+  readonly stray_put?: { readonly key: string; readonly seconds: number } | undefined;
+}
+
+export function describeChangedKeys({ changed_keys, examples }: AuditStatus): string {
+  const names = examples.map(key => JSON.stringify(key)).join(', ');
+  const some = changed_keys > examples.length ? 'such as ' : '';
+  return `another client has changed or deleted ${formatCountOf(changed_keys, 'replicated key')} at the destination (${some}${names})`;
+}

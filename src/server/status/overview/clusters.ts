@@ -1,0 +1,149 @@
+import { configurationIn, hasLearner, hasLostSource } from '../figures.ts';
+import type { ListedMember, MemberList } from '../fields/member-list.ts';
+import { OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
+import type { ClusterOverview, ClusterSide, MemberOverview } from './types.ts';
+import type { Situation } from '../situation.ts';
+import type { Status } from '../status.ts';
+
+/* Merges the polled member lists with what replication knows of the members, which is newer. Pure. */
+
+type Role = ClusterOverview['role'];
+
+const ROLES: Readonly<Record<Situation, readonly [source: Role, destination: Role]>> = {
+  following: ['primary', 'standby'],
+  passive: ['primary', 'standby'],
+  rehearsing: ['primary', 'standby'],
+  promoted: ['old primary', 'primary'],
+  changing: ['unknown', 'unknown'],
+  superseded: ['unknown', 'unknown'],
+  unconnected: ['unknown', 'unknown'],
+};
+const NAMES_SHOWN = 3;
+/** Without it, a standby in replica mode would seem to have no leader. */
+const VIRTUAL_LEADER: MemberOverview = { name: 'etcd-syncer', role: 'leader', state: 'up' };
+const NO_LIST: MemberList = { endpoints: [], members: [] };
+
+export function describeClusters(
+  status: Status,
+  situation: Situation,
+): Readonly<Record<ClusterSide, ClusterOverview>> {
+  const source = listOf(status.member_lists?.source, status.source.cluster_id);
+  const destination = listOf(status.member_lists?.destination, status.destination.cluster_id);
+  const [sourceRole, destinationRole] = ROLES[situation];
+  const sourceMembers = membersOfSource(status, situation, source);
+  const destinationMembers = membersOfDestination(status, destination);
+  const isZooKeeper = configurationIn(status) === 'zookeeper';
+  return {
+    source: {
+      role: sourceRole,
+      name: `${isZooKeeper ? 'ZooKeeper at ' : ''}${nameOf(source, destination, sourceMembers) ?? 'the source'}`,
+      cluster_id: isZooKeeper ? undefined : source.cluster_id,
+      note: noteOnSource(status, situation),
+      members: sourceMembers,
+    },
+    destination: {
+      role: destinationRole,
+      name: nameOf(destination, source, destinationMembers) ?? 'the destination',
+      cluster_id: destination.cluster_id,
+      note: noteOnDestination(status, situation),
+      members: destinationMembers,
+    },
+  };
+}
+
+/** Drops the members if the endpoints have come to lead to another cluster than replication uses. */
+function listOf(list: MemberList | undefined, clusterId: string | undefined): MemberList {
+  const { endpoints, cluster_id = clusterId } = list ?? NO_LIST;
+  if (clusterId === undefined || clusterId === '0') return list ?? NO_LIST;
+  return {
+    ...(list && cluster_id === clusterId ? list : { endpoints, members: [] }),
+    cluster_id: clusterId,
+  };
+}
+
+function nameOf(
+  list: MemberList,
+  other: MemberList,
+  members: readonly MemberOverview[],
+): string | undefined {
+  const names = list.members.map(({ name }) => name).sort();
+  const isAmbiguous = names.some(
+    name => name === '' || other.members.some(each => each.name === name),
+  );
+  if (names.length === 0 || isAmbiguous)
+    return (list.endpoints[0] ?? members[0]?.url)?.replace(/^\w+:\/\//, '');
+  return `${names.slice(0, NAMES_SHOWN).join(', ')}${names.length > NAMES_SHOWN ? ', …' : ''}`;
+}
+
+function membersOfSource(status: Status, situation: Situation, list: MemberList): MemberOverview[] {
+  const { peers, leader, connected } = status.source;
+  const isOpen = situation !== 'promoted' && situation !== 'superseded' && peers.length > 0;
+  if (!isOpen || !hasLearner(status)) {
+    const [server] = isOpen && connected && !hasLostSource(status) ? peers : [];
+    return list.members.length > 0
+      ? sorted(list.members.map(member => describeMember(member, list.leader)))
+      : list.endpoints.map(url => ({ url, state: url === server?.url ? 'up' : 'unknown' }));
+  }
+  const current = hasLostSource(status) ? undefined : leader;
+  const described = peers.map(({ id, url, msgappStream, messageStream }) => {
+    const listed = list.members.find(member => member.id === id) ?? { id, name: '', url };
+    return describeMember({ ...listed, responds: msgappStream || messageStream }, current);
+  });
+  return sorted(described);
+}
+
+function membersOfDestination(
+  { replica, destination }: Status,
+  list: MemberList,
+): MemberOverview[] {
+  if (replica !== undefined && replica.members.length > 0) {
+    const isLed = replica.leading && !destination.blocked;
+    const described = replica.members.map(({ id, state, url, non_voting }): MemberOverview => {
+      const listed = list.members.find(member => member.id === id);
+      const isBehind = replica.leading && state !== 'following';
+      return {
+        name: listed?.name || id,
+        role: non_voting ? 'learner' : isLed && state !== 'away' ? 'follower' : 'voter',
+        state: state === 'away' ? 'down' : isBehind ? 'catching up' : 'up',
+        url: listed?.url ?? url,
+      };
+    });
+    return [...sorted(described), ...(isLed ? [VIRTUAL_LEADER] : [])];
+  }
+  if (list.members.length > 0)
+    return sorted(list.members.map(member => describeMember(member, list.leader)));
+  const endpoints = list.endpoints.length > 0 ? list.endpoints : [destination.endpoint];
+  return endpoints.filter(Boolean).map(url => ({ url, state: 'unknown' }));
+}
+
+function describeMember(
+  { id, name, url, is_learner, responds }: ListedMember,
+  leader: string | undefined,
+): MemberOverview {
+  const isKnown = leader !== undefined && leader !== '0' && responds !== false;
+  return {
+    name: name || id,
+    role: is_learner ? 'learner' : !isKnown ? 'voter' : id === leader ? 'leader' : 'follower',
+    state: responds === undefined ? 'unknown' : responds ? 'up' : 'down',
+    url,
+  };
+}
+
+function sorted(members: readonly MemberOverview[]): MemberOverview[] {
+  return members.toSorted(({ name: a = '' }, { name: b = '' }) => (a < b ? -1 : Number(a > b)));
+}
+
+function noteOnSource(status: Status, situation: Situation): string | undefined {
+  const { old_source } = status;
+  if (old_source !== undefined) return OLD_SOURCE_STATES[old_source.state].replace(/^is /, '');
+  const isFollowed = situation === 'following' || situation === 'rehearsing';
+  return isFollowed && hasLostSource(status) ? 'not responding' : undefined;
+}
+
+function noteOnDestination(status: Status, situation: Situation): string | undefined {
+  if (situation === 'rehearsing') return 'writable for a rehearsal';
+  if (situation !== 'following') return undefined;
+  if (status.destination.blocked)
+    return status.replica ? 'without a leader' : 'not accepting writes';
+  return status.replica?.forwards_writes ? 'forwards writes to the primary' : undefined;
+}

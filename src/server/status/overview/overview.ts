@@ -1,0 +1,243 @@
+import type { Configuration } from '../../../base/model/configuration.ts';
+import { formatEntries, formatSeconds } from '../../../base/util/units.ts';
+import { LAG_WARNING_SECONDS } from '../verdict/conditions.ts';
+import { configurationIn, hasLostSource, isLagKnown } from '../figures.ts';
+import { findOldSourceProblem, OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
+import { describeClusters } from './clusters.ts';
+import { assessFailover } from './failover.ts';
+import type { ClusterOverview, ClusterSide, LinkOverview, Overview } from './types.ts';
+import { fallbackPaths } from '../paths.ts';
+import { inRoles, termFor, withMemberNames } from '../text/role-terms.ts';
+import { askActive, isUndoing, type Situation, situationOf } from '../situation.ts';
+import type { Status } from '../status.ts';
+
+/*
+ * Answers three questions from a status: which cluster is the primary, as of when the standby has
+ * its data, and whether a failover would work. Without evidence, an answer is "unknown". Pure.
+ */
+
+/** The source's position is polled, so even the time of a standby without lag is seconds old. */
+const FRESH_SECONDS = 2 * LAG_WARNING_SECONDS;
+
+const READS: Readonly<Record<Configuration, string>> = {
+  raft: 'mirror mode: reads as a raft learner',
+  watch: 'mirror mode: reads through a watch',
+  zookeeper: 'mirror mode: reads from ZooKeeper',
+  replica: 'replica mode: reads as a raft learner',
+};
+
+/** @param status with its verdict and conditions */
+export function overviewOf(status: Status, nowMs: number): Overview {
+  const situation = situationOf(status);
+  const clusters = describeClusters(status, situation);
+  const { source, destination } = clusters;
+  const reword = (text: string): string =>
+    withMemberNames(inRoles(text, source), status.member_lists);
+  const data = describeData(status, situation, nowMs);
+  const failover = assessFailover(status, situation, destination);
+  return {
+    primary: findPrimary(status, situation, clusters, nowMs),
+    standby_data: { ...data, detail: reword(data.detail) },
+    failover: { ...failover, detail: reword(failover.detail) },
+    ...clusters,
+    link: describeLink(status, situation),
+    activity: reword(describeActivity(status)),
+    ...rewordAssessment(status, source, reword),
+  };
+}
+
+function rewordAssessment(
+  { verdict, conditions = [] }: Status,
+  source: ClusterOverview,
+  reword: (text: string) => string,
+): Pick<Overview, 'verdict' | 'conditions'> {
+  return {
+    verdict: verdict && {
+      ...verdict,
+      text: reword(verdict.text),
+      detail: reword(verdict.detail),
+      ...(verdict.action && { action: reword(verdict.action) }),
+    },
+    conditions: conditions.map(({ name, state, evidence }) => ({
+      name: termFor(name.replace('_', ' '), source),
+      state,
+      evidence: reword(evidence),
+    })),
+  };
+}
+
+function describeActivity(status: Status): string {
+  const { phase, destination, log_full } = status;
+  if (phase === 'standby') return 'passive';
+  if (phase === 'seating') return 'connecting';
+  if (phase !== 'replicating' && phase !== 'catching-up') return phase;
+  // A full queue disconnects from ZooKeeper, through no fault of the source.
+  if (hasLostSource(status) && !log_full) return 'waiting for the source';
+  return destination.blocked || log_full ? 'waiting for the destination' : phase;
+}
+
+function findPrimary(
+  status: Status,
+  situation: Situation,
+  clusters: Readonly<Record<ClusterSide, ClusterOverview>>,
+  nowMs: number,
+): Overview['primary'] {
+  const [source, destination] = [clusters.source.name, clusters.destination.name];
+  switch (situation) {
+    case 'unconnected': {
+      const detail = `This instance replicates from ${source}, but has not confirmed that role since it started.`;
+      return { state: 'unknown', text: 'Unknown', detail };
+    }
+    case 'superseded': {
+      const detail = `${destination} was promoted, but another process has managed the pair since.`;
+      return { state: 'unknown', text: 'Unknown', detail };
+    }
+    case 'changing': {
+      const [from, to] = isUndoing(status) ? [destination, source] : [source, destination];
+      return { state: 'warning', text: 'Changing', detail: `From ${from} to ${to}.` };
+    }
+    case 'promoted':
+      return {
+        cluster: 'destination',
+        text: destination,
+        ...describePromoted(status, source, nowMs),
+      };
+    default: {
+      // While replication has stopped, only the polls of the members notice an outage.
+      const { members } = clusters.source;
+      const isDown =
+        status.phase === 'stopped' &&
+        members.length > 0 &&
+        members.every(({ state }) => state === 'down');
+      const isLost = isDown || (situation !== 'passive' && hasLostSource(status));
+      const isReversed = status.direction?.reversed ?? status.switchover?.reversed;
+      const detail = sentences(
+        isLost
+          ? 'It is not responding, and no failover has taken place.'
+          : 'Clients should write there.',
+        situation === 'rehearsing' && 'A rehearsal does not change that.',
+        isReversed && 'The roles are reversed: it was originally the standby.',
+      );
+      return { cluster: 'source', state: isLost ? 'bad' : 'good', text: source, detail };
+    }
+  }
+}
+
+function describePromoted(
+  { promotion, old_source }: Status,
+  oldPrimary: string,
+  nowMs: number,
+): Pick<Overview['primary'], 'state' | 'detail'> {
+  const problem = old_source && findOldSourceProblem(old_source, nowMs);
+  const at = promotion?.promoted_at ? ` at ${promotion.promoted_at}` : '';
+  const fate =
+    problem?.state === 'bad'
+      ? 'is still written to by clients'
+      : OLD_SOURCE_STATES[old_source?.state ?? 'unknown'];
+  const detail = sentences(
+    `Promoted${at}.`,
+    old_source && `The old primary (${oldPrimary}) ${fate}.`,
+  );
+  return { state: problem?.state ?? (old_source ? 'good' : 'warning'), detail };
+}
+
+function describeData(
+  status: Status,
+  situation: Situation,
+  nowMs: number,
+): Overview['standby_data'] {
+  const { replicated_at: as_of, lag, destination, replica } = status;
+  const unknown = (detail: string) => ({ state: 'unknown', text: 'Unknown', detail }) as const;
+  if (situation === 'superseded') return unknown('This process no longer follows the pair.');
+  if (situation === 'passive') return unknown(askActive(status));
+  if (situation === 'promoted')
+    return { state: 'warning', text: 'There is no standby', detail: describeInherited(status) };
+  if (status.phase === 'bootstrapping' && (as_of === undefined || !destination.consistent))
+    return { state: 'warning', text: 'Incomplete', detail: 'A snapshot is being copied to it.' };
+  if (replica !== undefined && !destination.consistent)
+    return { state: 'bad', text: 'Differs from the primary', detail: '' };
+  const paused =
+    situation === 'rehearsing' &&
+    "Updates are paused. It also has the rehearsal's own writes, which will be discarded.";
+  if (as_of === undefined) {
+    const { caught_up_at } = status;
+    const reason = 'It has not been seen to catch up since this process started.';
+    const before =
+      caught_up_at && `etcd-syncer last had all of the source's writes at ${caught_up_at}.`;
+    return unknown(sentences(paused || reason, !paused && before));
+  }
+  const answer = { as_of, state: 'warning', text: `As of ${as_of}` } as const;
+  const lost = hasLostSource(status) && 'Nothing is arriving from the source.';
+  if (paused) return { ...answer, detail: sentences(paused, lost) };
+  // `as_of` trails the lag by up to one poll. To give both durations would show a contradiction,
+  // so the age is given only where the lag does not account for it.
+  const seconds = Math.max(0, (nowMs - Date.parse(as_of)) / 1_000);
+  const pending = lag.entries > 0 && `${formatEntries(lag.entries)} to apply`;
+  if (lost || seconds > lag.seconds + FRESH_SECONDS + (status.source.heartbeat_seconds ?? 0)) {
+    const backlog = pending && `It has ${pending}; the lag counts only from their arrival.`;
+    const detail = sentences(`That is ${formatSeconds(seconds)} ago.`, lost, backlog);
+    return { ...answer, detail };
+  }
+  const behind = pending && `It is ${formatSeconds(lag.seconds)} behind, with ${pending}.`;
+  if (!destination.blocked && lag.seconds <= LAG_WARNING_SECONDS) {
+    const keepsUp =
+      pending && `It is up to date, apart from the last ${formatSeconds(lag.seconds)}.`;
+    return { ...answer, state: 'good', detail: keepsUp || 'It is up to date.' };
+  }
+  return { ...answer, detail: behind || 'It cannot receive newer writes.' };
+}
+
+/** Says what a promoted cluster has of the old primary's data. */
+function describeInherited({ promotion, replicated_at, caught_up_at }: Status): string {
+  if (promotion?.complete === true)
+    return "Replication has ended. The new primary has all of the old one's writes until the promotion.";
+  // A failover without the source applies what earlier processes had received.
+  const until =
+    replicated_at ??
+    (promotion?.source_answers === false && !promotion.promoted_before ? caught_up_at : undefined);
+  if (until !== undefined)
+    return `Replication has ended. The new primary has the old one's writes until ${until}, and may lack later ones.`;
+  return sentences(
+    'Replication has ended.',
+    promotion?.complete === false && "The new primary may lack the old one's last writes.",
+  );
+}
+
+function describeLink(status: Status, situation: Situation): LinkOverview {
+  const fallback = fallbackPaths(status).length > 0 ? '; on a FALLBACK path' : '';
+  const [state, text] = describeFlow(status, situation);
+  return {
+    state,
+    text,
+    lag_seconds: isLagKnown(status) ? status.lag.seconds : undefined,
+    path: `${READS[configurationIn(status)]}, ${describeWrites(status, situation)}${fallback}`,
+  };
+}
+
+function describeWrites(status: Status, situation: Situation): string {
+  if (situation === 'rehearsing') return 'and holds the changes back';
+  return configurationIn(status) === 'replica'
+    ? "writes as the standby's leader"
+    : 'writes as a client';
+}
+
+function describeFlow(status: Status, situation: Situation): [LinkOverview['state'], string] {
+  const { phase, destination, lag, ha } = status;
+  if (situation === 'promoted' || situation === 'superseded') return ['ended', 'Not replicating'];
+  if (situation === 'changing') return ['paused', 'Changing roles'];
+  if (situation === 'rehearsing') return ['paused', 'Paused for a rehearsal'];
+  if (situation === 'passive') return ['unknown', `Replicated by ${ha?.writer?.name}`];
+  if (phase === 'stopped') return ['broken', 'Stopped'];
+  if (status.source.cluster_id === '0') return ['unknown', 'Not connected'];
+  if (hasLostSource(status)) return ['broken', 'Nothing is arriving'];
+  if (phase === 'bootstrapping') return ['lagging', 'Copying a snapshot'];
+  if (destination.blocked || phase === 'stalled') return ['broken', 'Nothing is being written'];
+  if (lag.seconds > LAG_WARNING_SECONDS)
+    return ['lagging', `Lagging by ${formatSeconds(lag.seconds)}`];
+  if (phase === 'catching-up') return ['lagging', 'Catching up'];
+  return ['flowing', `Replicating, lag ${formatSeconds(lag.seconds)}`];
+}
+
+function sentences(...parts: readonly (string | false | undefined)[]): string {
+  return parts.filter(Boolean).join(' ');
+}

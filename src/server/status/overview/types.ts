@@ -1,0 +1,69 @@
+import type { Verdict } from '../fields/assessment.ts';
+
+/*
+ * `overview` in /status: what an operator asks first. Times are ISO 8601, also within the texts.
+ * The texts name each cluster by its role: see role-terms.ts.
+ */
+
+export type ClusterSide = 'source' | 'destination';
+
+export interface Answer {
+  readonly state: 'good' | 'warning' | 'bad' | 'unknown';
+  /** A few words. */
+  readonly text: string;
+  /** Whole sentences; may be empty. */
+  readonly detail: string;
+}
+
+export interface Overview {
+  /** The cluster that clients should write to. `cluster` is absent if that is unknown or changing. */
+  readonly primary: Answer & { readonly cluster?: ClusterSide | undefined };
+  /** The standby has every write that the primary had committed at `as_of`, if that is present. */
+  readonly standby_data: Answer & { readonly as_of?: string | undefined };
+  /** Whether `promote --accept-loss` would make the standby writable now. */
+  readonly failover: Answer & { readonly answer: 'yes' | 'no' | 'unknown' };
+  readonly source: ClusterOverview;
+  readonly destination: ClusterOverview;
+  readonly link: LinkOverview;
+  /** The phase in words. Unlike `phase`, it is never "replicating" while a cluster is down. */
+  readonly activity: string;
+  /** `verdict` and `conditions`, reworded. */
+  readonly verdict?: Verdict | undefined;
+  readonly conditions: readonly ConditionOverview[];
+}
+
+export interface ConditionOverview {
+  readonly name: string;
+  readonly state: 'met' | 'unmet' | 'unknown';
+  readonly evidence: string;
+}
+
+export interface ClusterOverview {
+  readonly role: 'primary' | 'standby' | 'old primary' | 'unknown';
+  /** Its members' names if they tell it from the other cluster, otherwise an address. */
+  readonly name: string;
+  readonly cluster_id?: string | undefined;
+  /** What is unusual about it, such as "not responding". */
+  readonly note?: string | undefined;
+  /** Its configured endpoints stand in for them while they are unknown. */
+  readonly members: readonly MemberOverview[];
+}
+
+export interface MemberOverview {
+  /** Its ID if the name is unknown. Absent for an endpoint. */
+  readonly name?: string | undefined;
+  /** `voter` is a leader or a follower. Absent for an endpoint. */
+  readonly role?: 'leader' | 'follower' | 'voter' | 'learner' | undefined;
+  readonly state: 'up' | 'catching up' | 'down' | 'unknown';
+  readonly url?: string | undefined;
+}
+
+/** The path from the source to the destination. */
+export interface LinkOverview {
+  readonly state: 'flowing' | 'lagging' | 'paused' | 'broken' | 'ended' | 'unknown';
+  readonly text: string;
+  /** Absent while the lag cannot be measured. */
+  readonly lag_seconds?: number | undefined;
+  /** How etcd-syncer reads and writes. */
+  readonly path: string;
+}

@@ -1,0 +1,346 @@
+import { formatBytes, formatCount, formatEntries } from '../../../base/util/units.ts';
+import { describeHistory } from '../../../history/record/status.ts';
+import { describeStep, describeStepProgress, type PromotionStatus } from '../../promotion/types.ts';
+import { describeNameProblem } from '../fields/dns-status.ts';
+import {
+  figureFilter,
+  hasLearner,
+  isConnected,
+  isLagKnown,
+  isSilent,
+  POSITIONS,
+} from '../figures.ts';
+import type { HaStatus } from '../fields/ha-status.ts';
+import { describeOldSource } from '../fields/old-source-status.ts';
+import {
+  formatAnswers,
+  formatClusters,
+  formatConditions,
+  formatVerdict,
+  inSeconds,
+} from './overview-text.ts';
+import { fallbackPaths } from '../paths.ts';
+import { describeProgress } from '../fields/phase.ts';
+import { describeRehearsal } from '../fields/rehearsal-status.ts';
+import { inRoles, termFor } from './role-terms.ts';
+import type { PublishStatus, WatchStatus, ZooKeeperStatus } from '../fields/source-status.ts';
+import type { CheckStatus, Status } from '../status.ts';
+import { describeSwitchovers } from './switchover-text.ts';
+import { formatRows, type Row, type Terminal } from './text-layout.ts';
+import { describeSnapshot } from '../verdict/verdict.ts';
+
+/*
+ * Formats /status as text, for the `status` command and for logs. status.ts explains the fields.
+ * `available` omits fields that hold only a placeholder. Under --ha, `writer` is the active
+ * instance and `standby` a passive one.
+ */
+
+/**
+ * Formats the output of `etcd-syncer status`: the three answers, the verdict, both clusters, the
+ * conditions, and a table of whatever else applies.
+ *
+ * @param isVerbose adds log positions, counters and connections. An older process has no overview,
+ *   so they are always shown for it.
+ */
+export function formatStatus(status: Status, terminal: Terminal = {}, isVerbose = false): string {
+  const { overview } = status;
+  const { verdict, conditions = [] } = overview ?? status;
+  const rows = [
+    ...mainRows(status).map(row => reword(row, status)),
+    ...(isVerbose || !overview ? detailRows(status) : []),
+  ];
+  return [
+    overview ? formatAnswers(overview, terminal) : [],
+    verdict ? formatVerdict(verdict, terminal) : [],
+    overview ? formatClusters(overview, terminal) : [],
+    formatConditions(conditions, terminal),
+    formatRows([...rows, ...errorRows(status, isVerbose)], terminal),
+  ]
+    .filter(lines => lines.length > 0)
+    .map(lines => lines.join('\n'))
+    .join('\n\n');
+}
+
+function reword([name, value]: Row, { overview }: Status): Row {
+  if (overview === undefined || value === undefined) return [name, value];
+  return [termFor(name, overview.source), inSeconds(inRoles(value, overview.source))];
+}
+
+function mainRows(status: Status): readonly Row[] {
+  const { ha, bootstrap, promotion, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
+  // A dry run or a refusal describes the moment at which it ran.
+  const isCurrent = promotion && !promotion.dry_run && promotion.step !== 'refused';
+  const isRehearsed = promotion?.rehearsal && promotion.step === 'done';
+  const sending = replica?.members.find(({ snapshot }) => snapshot !== undefined);
+  return [
+    ['phase', status.overview?.activity ?? status.phase],
+    ['direction', status.direction && describeDirection(status.direction)],
+    ['instance', ha && describeInstance(ha)],
+    ['bootstrap', bootstrap && describeProgress(bootstrap)],
+    ['snapshot', sending?.snapshot && `to ${sending.id}: ${describeSnapshot(sending.snapshot)}`],
+    ['promotion', isCurrent && !isRehearsed ? describePromotion(promotion) : undefined],
+    ['rehearsal', status.rehearsal && describeRehearsal(status.rehearsal)],
+    ['old source', status.old_source && describeOldSource(status.old_source)],
+    ['switchover', status.switchover && describeSwitchovers(status.switchover)],
+    ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],
+    ['history', status.history && describeHistory(status.history)],
+    ['FALLBACK path', fallbackPaths(status).join('; ') || undefined],
+    ['peer URL', isReachedBySource(status) ? undefined : NOT_REACHED],
+    ['last direct write', replica?.forwards_writes ? describeDirectWrite(status) : undefined],
+    ['member name', status.publish && describePublish(status.publish)],
+    ['check', check && describeCheck(check)],
+    ['auth held', auth_held.map(({ what }) => what).join('; ') || undefined],
+    ['watch', watch && describeWatch(watch)],
+    ['zookeeper', zookeeper && describeZooKeeper(zookeeper)],
+    ['v2 keys', v2_keys && `NOT replicated; ${v2_keys.writes} writes skipped since start-up`],
+  ];
+}
+
+const NOT_REACHED =
+  'NO source member reaches the advertised peer URL, so snapshots cannot be received';
+
+function detailRows(status: Status): readonly Row[] {
+  const { destination, replica } = status;
+  const available = figureFilter(status);
+  const { batches, operations, retries } = destination;
+  const hashes = replica?.compared_at ? `matched at ${replica.compared_at}` : 'not compared yet';
+  return [
+    ['lag', available('lag', describeLag(status))],
+    ['throughput', available('throughput', describeThroughput(status))],
+    ...positionRows(status),
+    ...sourceRows(status),
+    ['destination', describeDestination(status)],
+    ...(replica?.members ?? []).map(
+      ({ id, state, index, snapshot, non_voting }): Row => [
+        `  ${id}`,
+        `${state}, ${snapshot ? describeSnapshot(snapshot) : `at ${index}`}${non_voting ? ', not voting' : ''}`,
+      ],
+    ),
+    ['to rejoin', describeRejoin(status)],
+    ['forwarding', replica && describeForwarding(replica)],
+    ['last direct write', replica?.forwards_writes ? undefined : describeDirectWrite(status)],
+    ['raft index', replica && describeIndexGap(replica)],
+    ['hashes', replica && hashes],
+    ['leases', available('destination.leases', String(destination.leases))],
+    [
+      'batches',
+      available(
+        'destination.batches',
+        `${batches} with ${operations} operations, ${retries} retries`,
+      ),
+    ],
+  ];
+}
+
+function errorRows({ dns = [], last_errors }: Status, isVerbose: boolean): readonly Row[] {
+  return [
+    ...dns.map((problem): Row => ['dns', describeNameProblem(problem)]),
+    ...last_errors.slice(-3).map(({ at, code, message, resolved }): Row => {
+      const error = `${inSeconds(at)} ${code}${resolved ? ' (resolved)' : ''}`;
+      return ['error', resolved && !isVerbose ? error : `${error} ${message}`];
+    }),
+  ];
+}
+
+/** It matters while clients are moved to a standby that forwards their writes. */
+function describeDirectWrite({ replica, old_source }: Status): string | undefined {
+  if (replica === undefined || old_source !== undefined) return undefined;
+  return replica.last_direct_write_at ?? 'none seen at the source';
+}
+
+function describeDirection({ source, reversed }: NonNullable<Status['direction']>): string {
+  return `from cluster ${source} since a failback${reversed ? ', the reverse of the options' : ''}`;
+}
+
+/** The options for a standby member that starts without its data. */
+function describeRejoin({ replica }: Status): string | undefined {
+  if (!replica?.initial_cluster || replica.members.length === 0) return undefined;
+  const state = replica.members.length > 1 ? 'existing' : 'new';
+  return `--initial-cluster-state=${state} --initial-cluster=${replica.initial_cluster}`;
+}
+
+function positionRows(status: Status): readonly Row[] {
+  const { positions } = status;
+  const available = figureFilter(status);
+  // Replica mode polls the revision, so the standby may be past it.
+  const orLater = status.replica === undefined ? '' : ' or later';
+  const revision = available(
+    'positions.source_revision',
+    ` (source revision ${positions.source_revision}${orLater})`,
+  );
+  return POSITIONS.map(name => {
+    const suffix = name === 'confirmed' ? (revision ?? '') : '';
+    return [name, available(`positions.${name}`, `${positions[name]}${suffix}`)];
+  });
+}
+
+function sourceRows(status: Status): readonly Row[] {
+  const { source } = status;
+  if (source.cluster_id === '0') return [];
+  const peers = hasLearner(status)
+    ? source.peers.map((peer): Row => [`  ${peer.id}`, describePeer(peer)])
+    : [['  connection', describeConnection(status)] as const];
+  return [['source', describeSource(status)], ...peers, ['', describeSilence(status)[0]]];
+}
+
+function describeDestination({ destination }: Status): string | undefined {
+  const parts = [
+    ...(destination.endpoint === '' ? [] : [destination.endpoint]),
+    ...(destination.blocked ? ['NOT accepting writes'] : []),
+    ...(destination.consistent ? [] : ['NOT consistent with the source']),
+  ];
+  return parts.length === 0 ? undefined : parts.join(', ');
+}
+
+/**
+ * Formats the status as one line for a log, such as "replicating lag 0 entries, 0 B, 0.000 s 812
+ * entries/s, 1.2 MiB/s confirmed 90112".
+ */
+export function formatStatusLine(status: Status): string {
+  const { positions, destination, ha } = status;
+  const available = figureFilter(status);
+  const error = status.last_errors.at(-1);
+  const { verdict } = status.overview ?? status;
+  return [
+    ...(verdict === undefined || verdict.state === 'good' ? [] : [`${verdict.text}:`]),
+    status.overview?.activity ?? status.phase,
+    status.overview && `failover: ${status.overview.failover.answer}`,
+    ...(ha === undefined ? [] : [describeInstance(ha)]),
+    ...(status.bootstrap === undefined ? [] : [describeProgress(status.bootstrap)]),
+    available('lag', `lag ${describeLag(status)}`),
+    available('throughput', describeThroughput(status)),
+    available('positions.confirmed', `confirmed ${positions.confirmed}`),
+    ...(isConnected(status) ? describeSilence(status) : ['NOT connected to the source']),
+    ...(fallbackPaths(status).length === 0 ? [] : ['on a FALLBACK path']),
+    ...(isReachedBySource(status) ? [] : ['peer URL not reached by the source']),
+    ...(destination.blocked ? ['destination NOT accepting writes'] : []),
+    ...(destination.consistent ? [] : ['NOT consistent']),
+    ...(status.auth_held.length === 0 ? [] : [`auth held ${status.auth_held.length}`]),
+    ...(error === undefined ? [] : [`last error ${error.code} ${error.at}`]),
+  ]
+    .filter(part => part !== undefined)
+    .join('  ');
+}
+
+function describeSilence(status: Status): string[] {
+  const seconds = status.source.silent_seconds.toFixed(0);
+  return isSilent(status) ? [`NO messages from the source for ${seconds} s`] : [];
+}
+
+/**
+ * Returns false if the learner can reach the source, but no member has opened a stream back to it.
+ */
+function isReachedBySource(status: Status): boolean {
+  if (!hasLearner(status) || !isConnected(status)) return true;
+  return status.source.peers.some(peer => peer.servedMessageStream);
+}
+
+function describeLag(status: Status): string {
+  const { lag } = status;
+  if (lag.entries === 0 && !isLagKnown(status)) return 'unknown';
+  return `${formatEntries(lag.entries)}, ${formatBytes(lag.bytes)}, ${lag.seconds.toFixed(3)} s`;
+}
+
+function describeThroughput({ throughput }: Status): string {
+  const { entries_per_second: entries, bytes_per_second: bytes } = throughput;
+  return `${formatCount(Math.round(entries))} entries/s, ${formatBytes(bytes)}/s`;
+}
+
+function describeWatch({ comparisons, all_leases, auth }: WatchStatus): string {
+  return [
+    `all keys compared ${comparisons} times`,
+    ...(all_leases ? [] : ['leases without keys are NOT visible']),
+    ...(auth ? [] : ['users and roles are NOT replicated: the source user cannot read them']),
+  ].join('; ');
+}
+
+function describeSource({ source, watch, zookeeper }: Status): string {
+  const { cluster_id, member_id, leader, term } = source;
+  if (zookeeper !== undefined) return `ZooKeeper, epoch ${term}, connected as ${zookeeper.way}`;
+  if (watch !== undefined) {
+    return `cluster ${cluster_id}, watched${leader === '0' ? '' : ` through member ${leader}`}`;
+  }
+  return `cluster ${cluster_id}, learner ${member_id}, leader ${leader}, term ${term}`;
+}
+
+function describeZooKeeper(ensemble: ZooKeeperStatus): string {
+  const { way, nodes, sessions, closed_nodes, digests_equal, without_digest } = ensemble;
+  if (way === 'client') {
+    return `${nodes} nodes, ${sessions} sessions, connected as a client: the copy is NOT verified by digests`;
+  }
+  const withoutDigest = without_digest === 0 ? '' : `, ${without_digest} had no digest`;
+  const differs = ensemble.digest_differs ? ', currently DIFFERS: the copy is unverified' : '';
+  const restricted =
+    closed_nodes === 0 ? '' : `; ${closed_nodes} nodes have ACLs, which are NOT replicated`;
+  return `${nodes} nodes, ${sessions} sessions, digest matched for ${digests_equal} transactions${withoutDigest}${differs}${restricted}`;
+}
+
+function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus): string {
+  const found = differences === 0 ? 'no differences' : `${differences} DIFFERENCES`;
+  const later = failed === undefined ? '' : `; a later check failed at ${failed}`;
+  return `${at}, ${formatCount(keys)} keys: ${found}${later}`;
+}
+
+function describePromotion(promotion: PromotionStatus): string {
+  const { step, progress, ready, hindrances, leases } = promotion;
+  const parts = [describeStep(step)];
+  if (progress !== undefined) parts.push(describeStepProgress(progress));
+  if (!ready) parts.push(...hindrances.map(({ text }) => text));
+  if (leases !== undefined && leases.watched > 0) {
+    const { watched, alive, revoked, gone, unknown } = leases;
+    parts.push(`${alive + revoked + gone + unknown} of ${watched} leases`);
+  }
+  return parts.join(', ');
+}
+
+function describeInstance({ role, replica, writer, standby, standbys }: HaStatus): string {
+  if (role === 'writer') {
+    const followed = standbys === undefined ? '' : `; passive instances following: ${standbys}`;
+    return `${replica}, active${followed}`;
+  }
+  const active =
+    writer === undefined ? 'no instance is active' : `${writer.name} is active (${writer.url})`;
+  if (standby === undefined) return `${replica}, passive: ${active}`;
+  const { warm, durable, lag_entries } = standby;
+  const position = warm ? `${formatEntries(lag_entries)} behind it` : 'not following it';
+  return `${replica}, passive: ${active}, ${position}, log up to ${durable}`;
+}
+
+function describePublish({ state, reason }: PublishStatus): string {
+  return reason === undefined ? state : `${state}: ${reason}`;
+}
+
+/** Describes the single connection of a watch or a ZooKeeper session. */
+function describeConnection(status: Status): string {
+  const [server] = status.source.peers;
+  const state = isConnected(status) ? 'connected' : 'NOT connected';
+  if (server === undefined) return state;
+  return `${server.url}${server.version === undefined ? '' : ` ${server.version}`}, ${state}`;
+}
+
+function describePeer(peer: Status['source']['peers'][number]): string {
+  const streams = [peer.msgappStream ? 'msgapp' : '', peer.messageStream ? 'message' : ''].filter(
+    s => s !== '',
+  );
+  const up =
+    streams.length > 0
+      ? `streams ${streams.join(', ')}`
+      : `down: ${peer.lastError ?? 'not dialed yet'}`;
+  return `${peer.url} ${peer.version ?? 'version unknown'}, ${up}`;
+}
+
+function describeForwarding({
+  forwards_writes,
+}: NonNullable<Status['replica']>): string | undefined {
+  if (forwards_writes === undefined) return undefined;
+  return forwards_writes ? "on: the standby's clients can write to the source" : 'off';
+}
+
+function describeIndexGap({
+  index_gap: gap = 0,
+  tokens_ahead = 0,
+}: NonNullable<Status['replica']>): string | undefined {
+  if (gap === 0) return undefined;
+  const tokens = tokens_ahead > 0 ? '; its newest simple tokens would hang at the source' : '';
+  return `the standby is ${formatCount(Math.abs(gap))} ${gap > 0 ? 'ahead' : 'behind'}${tokens}`;
+}

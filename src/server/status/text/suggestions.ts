@@ -1,0 +1,41 @@
+import type { Config } from '../../../config/options.ts';
+import { completeCommands, completeEtcdctl } from '../../../config/suggestions.ts';
+import type { MemberList } from '../fields/member-list.ts';
+import type { Status } from '../status.ts';
+
+/** The fields that hold names from the clusters, which must stay as they are. */
+const NAME_FIELDS: ReadonlySet<string> = new Set(['subject', 'name', 'key']);
+/** A member can advertise any text as its URL. */
+const PLAIN_URL = /^https?:\/\/[\w.:[\]-]+$/;
+
+/** Completes every command that the status suggests, so that it works as printed on this host. */
+export function withCompleteCommands(status: Status, given: Config): Status {
+  const isReversed = (status.direction ?? status.switchover)?.reversed === true;
+  const { source, destination } = status.member_lists ?? {};
+  const config = {
+    ...given,
+    sourceEndpoints: clientUrls(given.sourceEndpoints, isReversed ? destination : source),
+    destEndpoints: clientUrls(given.destEndpoints, isReversed ? source : destination),
+  };
+  const complete = (value: unknown): unknown => {
+    if (typeof value === 'string') {
+      if (!value.includes('`')) return value;
+      return completeEtcdctl(completeCommands(value, config.serviceFlags), config, isReversed);
+    }
+    if (Array.isArray(value)) return value.map(complete);
+    if (typeof value !== 'object' || value === null) return value;
+    return Object.fromEntries(
+      Object.entries(value).map(([name, field]) => [
+        name,
+        NAME_FIELDS.has(name) ? field : complete(field),
+      ]),
+    );
+  };
+  return complete(status) as Status;
+}
+
+/** A cluster that is configured by its peer URLs alone is reached at the URLs that it advertises. */
+function clientUrls(configured: string[], list: MemberList | undefined): string[] {
+  if (configured.length > 0) return configured;
+  return (list?.members ?? []).flatMap(({ url = '' }) => (PLAIN_URL.test(url) ? url : []));
+}

@@ -1,0 +1,325 @@
+import { actionOf, type ErrorCode, isErrorCode } from '../../../base/errors/error-codes.ts';
+import { RESERVE_BYTES } from '../../../base/util/files.ts';
+import {
+  formatBytes,
+  formatCount,
+  formatEntries,
+  formatSeconds,
+} from '../../../base/util/units.ts';
+import { checkNewest } from '../../../etcd/client/supported-releases.ts';
+import { describeChangedKeys } from '../fields/audit-status.ts';
+import { describeNameProblem } from '../fields/dns-status.ts';
+import { configurationIn, hasLearner, hasLostSource, isConnected, isSilent } from '../figures.ts';
+import {
+  describeOldSource,
+  findOldSourceProblem,
+  RECENT_WRITE_MS,
+} from '../fields/old-source-status.ts';
+import type { Condition, ConditionName, Status } from '../status.ts';
+import { recentRollback } from './switchover-verdict.ts';
+
+/*
+ * What a good verdict requires. Each condition needs positive evidence that is fresh: without it, it
+ * is `unknown`, and the verdict is a warning. verdict.ts explains the faults that stop replication.
+ * Pure.
+ */
+
+/** Lag up to this is normal. */
+export const LAG_WARNING_SECONDS = 5;
+/** Each kind of evidence is renewed at least every ten seconds. */
+const STALE_SECONDS = 30;
+/** With no more revisions than this, a promotion raises the destination's within its default limit. */
+const FEW_REVISIONS = 2_000;
+/**
+ * Enough for a promotion's records, and to begin saving the old source's writes, which leaves the
+ * reserve free. In replica mode, a promotion also needs a snapshot of the standby.
+ */
+const PROMOTION_BYTES = RESERVE_BYTES + 16 * 1024 ** 2;
+
+const KEY_PROBLEMS = ['STANDBY_DIFFERS', 'STANDBY_UNCOMPARED'];
+const FORWARDING_PROBLEMS = ['STANDBY_KEEPALIVES', 'STANDBY_INDEX_GAP'];
+
+/** A condition, and what to do if it is not met. Its evidence is a clause that can follow "but". */
+export interface Finding extends Omit<Condition, 'name'> {
+  readonly action?: string | undefined;
+}
+
+/** Returns nothing if the condition does not apply, and several findings if it fails in several ways. */
+type Check = (status: Status, nowMs: number) => readonly (Finding | false | undefined)[];
+type Checks = Partial<Record<ConditionName, Check>>;
+
+const REPLICATING: Checks = {
+  source: checkSource,
+  destination: checkDestination,
+  lag: checkLag,
+  keys: checkKeys,
+  forwarding: checkForwarding,
+  filter: checkFilter,
+  revisions: checkRevisions,
+  version: checkVersion,
+  promotion: checkPromotionNeeds,
+  // Last, because one held change is routine: root's password is never copied automatically.
+  auth: checkAuth,
+};
+const PASSIVE: Checks = { takeover: checkTakeover, promotion: checkPromotionNeeds };
+const REHEARSING: Checks = { source: checkSource, promotion: checkPromotionNeeds };
+const PROMOTED: Checks = { old_source: checkOldSource, promotion: checkPromotionResult };
+
+/** Returns every finding, in order of importance. The last one of each condition may be met. */
+export function findingsOf(
+  status: Status,
+  nowMs: number,
+): readonly (Finding & Pick<Condition, 'name'>)[] {
+  const { phase, ha, old_source } = status;
+  const isPromoted = phase === 'promoted' || ha?.promoted === true || old_source !== undefined;
+  const byPhase: Partial<Record<Status['phase'], Checks>> = {
+    standby: PASSIVE,
+    rehearsing: REHEARSING,
+  };
+  const checks = isPromoted ? PROMOTED : (byPhase[phase] ?? REPLICATING);
+  return (Object.entries(checks) as [ConditionName, Check][]).flatMap(([name, check]) =>
+    check(status, nowMs).flatMap(finding => (finding ? { name, ...finding } : [])),
+  );
+}
+
+/** The conditions in /status: the first finding for each. */
+export function conditionsOf(status: Status, nowMs: number): readonly Condition[] {
+  return findingsOf(status, nowMs)
+    .filter(({ name }, at, all) => name !== all[at - 1]?.name)
+    .map(({ action: _action, ...condition }) => condition);
+}
+
+function checkSource(status: Status): ReturnType<Check> {
+  const { caught_up_seconds: seconds, heartbeat_seconds = 0 } = status.source;
+  const stale = status.dns?.find(({ addresses }) => addresses.length > 0);
+  if (!isConnected(status) && (status.phase === 'starting' || status.phase === 'seating'))
+    return [unmet('etcd-syncer has not connected to the source yet')];
+  if (status.phase === 'stopped') return [unmet('etcd-syncer is not reading from the source')];
+  if (!isConnected(status) || isSilent(status)) return [unmet('the source is not responding')];
+  // A connection that is reopened again and again is never silent for long.
+  const limit = STALE_SECONDS + Math.min(heartbeat_seconds, STALE_SECONDS);
+  return [
+    stale && coded(status, 'DNS_FAILED', describeNameProblem(stale)),
+    fresh(seconds, limit, {
+      met: 'everything that the source has committed is arriving',
+      unknown: 'the source has not confirmed that all its changes have arrived',
+    }),
+  ];
+}
+
+function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
+  const { destination, replica } = status;
+  const absent = replica?.members.find(({ state }) => state !== 'following');
+  const others = [...KEY_PROBLEMS, ...FORWARDING_PROBLEMS, absent && 'STANDBY_NOT_APPLYING'];
+  const rollback = recentRollback(status.switchover, nowMs);
+  return [
+    destination.blocked && unmet('the destination is not accepting writes'),
+    replica === undefined &&
+      !destination.consistent &&
+      unmet('a source transaction is only partly applied', 'Wait a moment.'),
+    absent &&
+      unmet(
+        `standby member ${absent.id} is not in sync (${absent.state})`,
+        'If the member is down, start it. It catches up automatically.',
+      ),
+    ...problemsOf(status, code => !others.includes(code)),
+    rollback && unmet(rollback.text, rollback.action),
+    met(
+      replica
+        ? 'every member applies the entries'
+        : 'the destination accepts the replicated writes',
+    ),
+  ];
+}
+
+function checkLag(status: Status): ReturnType<Check> {
+  const { lag, phase } = status;
+  if (lag.seconds > LAG_WARNING_SECONDS) return [unmet(describeBacklog(lag))];
+  if (phase !== 'replicating') return [unmet('it has not caught up')];
+  if (hasLostSource(status)) return [unknown('the lag cannot be measured without the source')];
+  return [met(describeBacklog(lag))];
+}
+
+function checkKeys(status: Status): ReturnType<Check> {
+  const { audit, check, replica, zookeeper } = status;
+  const repair = 'Run `etcd-syncer check` to list them, and add `--repair` to fix them.';
+  const differences = [
+    zookeeper?.digest_differs === true &&
+      coded(
+        status,
+        'ZOOKEEPER_DIGEST_MISMATCH',
+        "the copy is unverified: its digest differs from the leader's",
+      ),
+    ...problemsOf(status, code => KEY_PROBLEMS.includes(code)),
+    audit !== undefined &&
+      audit.changed_keys > 0 &&
+      coded(status, 'CHECK_DIFFERENT', describeChangedKeys(audit)),
+    check !== undefined &&
+      check.differences > 0 &&
+      unmet(`the last check found ${formatCount(check.differences)} differences`, repair),
+  ];
+  if (replica !== undefined) {
+    const met = "the standby's members matched the source's revision when last compared";
+    const unknown = "the standby's revision has not been compared with the source's";
+    return [...differences, fresh(replica.checked_seconds, STALE_SECONDS, { met, unknown })];
+  }
+  const reason = audit?.failure ?? (audit?.comparing_all ? 'all keys are being compared' : '');
+  const verified = fresh(audit?.seconds, STALE_SECONDS, {
+    met: 'no other client has changed a replicated key',
+    unknown: `replicated keys have not been checked for other clients' changes${reason && ` (${reason})`}`,
+  });
+  return [...differences, (verified.state === 'met' && findStrayClient(status)) || verified];
+}
+
+function findStrayClient({ audit }: Status): Finding | undefined {
+  const put = audit?.stray_put;
+  if (put === undefined || 1_000 * put.seconds >= RECENT_WRITE_MS) return undefined;
+  const text = `a client still writes to the destination, which was the primary until the failback (key ${JSON.stringify(put.key)})`;
+  const action =
+    'Move that client to the source, which does not get these writes. `etcd-syncer check` lists the keys that only the destination has: copy those that you need before you repair. This warning ends five minutes after the last such write.';
+  return { ...unmet(text, action), code: 'CHECK_DIFFERENT', age_seconds: Math.round(put.seconds) };
+}
+
+function checkForwarding(status: Status): ReturnType<Check> {
+  return [
+    ...problemsOf(status, code => FORWARDING_PROBLEMS.includes(code)),
+    status.replica?.forwards_writes === true && met('no forwarded request is failing'),
+  ];
+}
+
+function checkFilter(status: Status): ReturnType<Check> {
+  const { keys, replica } = status;
+  if (replica !== undefined) return [];
+  if (keys === undefined) return [unknown("the source's keys have not been examined")];
+  if (keys.unmatched !== undefined) return [coded(status, 'PREFIX_UNMATCHED', keys.unmatched)];
+  const empty = keys.empty_prefixes?.map(prefix => `--prefix=${prefix}`).join(' or ');
+  if (empty) return [met(`no key has matched ${empty} so far; the other prefixes match keys`)];
+  return [met('the prefixes match keys at the source')];
+}
+
+function checkRevisions(status: Status): ReturnType<Check> {
+  const { keys, destination, positions } = status;
+  if (keys?.kubernetes !== true || configurationIn(status) === 'zookeeper') return [];
+  if (destination.revision_state === 'high')
+    return [met("the destination's revision is far above the source's")];
+  if (positions.source_revision <= FEW_REVISIONS)
+    return [met("a promotion would raise the destination's revision above the source's")];
+  const revisions = `${formatCount(destination.revision)}, and the source's is ${formatCount(positions.source_revision)}`;
+  const text = `a failover would give Kubernetes unsafe revisions: the destination's is ${revisions}`;
+  const action =
+    'Run the commands that `etcd-syncer lift` prints, or use --mode=replica, in which revisions stay equal.';
+  return [{ ...unmet(text, action), code: 'DEST_REVISION_LOW' }];
+}
+
+function checkVersion(status: Status): ReturnType<Check> {
+  if (configurationIn(status) === 'zookeeper') return [];
+  const versions = [...new Set(status.source.peers.flatMap(({ version }) => version ?? []))];
+  const tooNew = checkNewest(versions);
+  if (tooNew !== undefined) return [coded(status, tooNew.code, tooNew.message)];
+  if (versions.length > 0) return [met(`the source runs etcd ${versions.join(' and ')}`)];
+  // A watch receives the results of writes, which mean the same in every version.
+  return [hasLearner(status) && unknown("the source's version is not known")];
+}
+
+function checkPromotionNeeds(status: Status): ReturnType<Check> {
+  const { workspace, replica, config_error } = status;
+  const needed = PROMOTION_BYTES + (replica?.database_bytes ?? 0);
+  const free = formatBytes(workspace?.free_bytes ?? 0);
+  const shortage = `a promotion needs ${formatBytes(needed)} in the data directory to save the old source's writes too, and it has ${free} free`;
+  return [
+    workspace?.failure !== undefined &&
+      coded(status, 'DATA_DIR', `a promotion could not write its files: ${workspace.failure}`),
+    workspace !== undefined &&
+      workspace.free_bytes < needed &&
+      coded(status, 'DISK_SPACE', shortage),
+    config_error !== undefined && {
+      ...unmet(config_error, 'Correct the configuration, and restart etcd-syncer.'),
+      code: 'CONFIG_INVALID',
+    },
+    fresh(workspace?.seconds, STALE_SECONDS, {
+      met: `the data directory has ${free} free for a promotion's files`,
+      unknown: 'the data directory has not been checked',
+    }),
+  ];
+}
+
+function checkAuth({ auth_held, replica, zookeeper }: Status): ReturnType<Check> {
+  if (auth_held.length === 0)
+    return [!replica && !zookeeper && met('no change to users or roles needs an operator')];
+  const action = 'Run `etcd-syncer auth held` to list them and see what each one needs.';
+  return [unmet(`${auth_held.length} user and role changes have not been applied`, action)];
+}
+
+function checkTakeover({ ha }: Status): ReturnType<Check> {
+  if (ha?.writer === undefined) return [unmet('no instance is active')];
+  if (ha.blocker !== undefined) return [{ ...unmet(ha.blocker.message), code: ha.blocker.code }];
+  const isWarm = ha.standby?.warm === true && ha.standby.lacks_entries !== true;
+  const text = `the data of ${ha.writer.name}`;
+  return [isWarm ? met(`it has ${text}`) : unmet(`it does not have ${text}`)];
+}
+
+function checkOldSource(status: Status, nowMs: number): ReturnType<Check> {
+  const { old_source } = status;
+  if (old_source === undefined) return [unknown('the old source has not been checked yet')];
+  const evidence = `the old source ${describeOldSource(old_source)}`;
+  const problem = findOldSourceProblem(old_source, nowMs);
+  const age_seconds = old_source.seconds;
+  if (problem === undefined)
+    return [fresh(age_seconds, 2 * STALE_SECONDS, { met: evidence, unknown: evidence })];
+  const state = old_source.state === 'writable' ? 'unmet' : 'unknown';
+  return [{ ...coded(status, problem.code, evidence), state, age_seconds }];
+}
+
+/** A failback overwrites the old source, and so ends the time in which clients move. */
+function checkPromotionResult({ promotion, old_source }: Status): ReturnType<Check> {
+  if (promotion === undefined || old_source?.state === 'standby') return [];
+  return [
+    // A warning is worded once, and shown for much longer.
+    ...promotion.warnings.map(({ code, text }) => ({
+      ...unmet(text.replace(/ s ago$/, ' s before the promotion')),
+      code,
+    })),
+    met('the promotion had no warnings'),
+  ];
+}
+
+export function describeBacklog({ entries, seconds }: Status['lag']): string {
+  if (entries === 0)
+    return 'the destination has every entry that the source is known to have committed';
+  return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} pending, the oldest for ${formatSeconds(seconds)}`;
+}
+
+function problemsOf(status: Status, isWanted: (code: string) => boolean): readonly Finding[] {
+  return (status.replica?.problems ?? []).flatMap(({ code, text }) =>
+    isErrorCode(code) && isWanted(code) ? coded(status, code, text) : [],
+  );
+}
+
+function fresh(
+  seconds: number | undefined,
+  limit: number,
+  evidence: Record<'met' | 'unknown', string>,
+): Finding {
+  if (seconds === undefined) return unknown(evidence.unknown);
+  const age_seconds = Math.round(10 * seconds) / 10;
+  if (seconds <= limit) return { ...met(evidence.met), age_seconds };
+  const text = `${evidence.unknown}; the last evidence is ${formatSeconds(seconds)} old`;
+  return { ...unknown(text), age_seconds };
+}
+
+function met(evidence: string): Finding {
+  return { state: 'met', evidence, age_seconds: 0 };
+}
+
+function unmet(evidence: string, action?: string): Finding {
+  return { state: 'unmet', evidence, age_seconds: 0, action };
+}
+
+function unknown(evidence: string): Finding {
+  const action = 'If this lasts, see the latest errors in `etcd-syncer status`.';
+  return { state: 'unknown', evidence, action };
+}
+
+function coded(status: Status, code: ErrorCode, evidence: string): Finding {
+  return { ...unmet(evidence, actionOf(code, configurationIn(status))), code };
+}

@@ -1,0 +1,169 @@
+import { actionOf, ERROR_CODES } from '../../../base/errors/error-codes.ts';
+import { formatSeconds } from '../../../base/util/units.ts';
+import { describeStep, describeStepProgress } from '../../promotion/types.ts';
+import { type Assessment, capitalize } from '../fields/assessment.ts';
+import { describeFailbackStep } from '../text/failback-text.ts';
+import { configurationIn } from '../figures.ts';
+import { describeOldSource, findOldSourceProblem } from '../fields/old-source-status.ts';
+import { describeUndoStep, rehearsalProtection } from '../fields/rehearsal-status.ts';
+import { isUndoing } from '../situation.ts';
+import type { Status } from '../status.ts';
+import type { FailbackStatus } from '../fields/switchover-status.ts';
+import { ROLLBACK_SUSPENDED } from '../text/switchover-text.ts';
+
+/* The verdicts from the start of a promotion to the end of its failback. */
+
+export function assessPromoting({ promotion, replica }: Status): Assessment {
+  const members = replica?.members.filter(({ non_voting }) => !non_voting) ?? [];
+  const away = members.filter(({ state }) => state === 'away').map(({ id }) => id);
+  // The members also disconnect for the last moment of a promotion, when they have every entry.
+  const isStuck = replica !== undefined && (!replica.leading || replica.committed < replica.index);
+  if (isStuck && away.length > 0 && 2 * away.length >= members.length) {
+    return {
+      kind: 'promoting without a quorum',
+      state: 'bad',
+      text: 'The promotion is waiting: too few standby members are connected',
+      detail: '',
+      action: `Leave etcd-syncer running, and start these standby members: ${away.join(', ')}.`,
+    };
+  }
+  const { step = 'asking the source', progress, hindrances: [blocker] = [] } = promotion ?? {};
+  if (replica !== undefined && blocker !== undefined) {
+    const text = `The promotion is waiting: ${blocker.text}`;
+    return { kind: 'promotion stalled', state: 'bad', text, detail: '' };
+  }
+  const progressText = progress === undefined ? '' : `: ${describeStepProgress(progress)}`;
+  const text = 'Promotion in progress: do not switch clients yet';
+  return {
+    kind: 'promoting',
+    state: 'warning',
+    text,
+    detail: `${capitalize(describeStep(step))}${progressText}.`,
+    side: 'source',
+  };
+}
+
+/** @param fault why the source's writes are not arriving, if they are not */
+export function assessRehearsal(
+  status: Status,
+  fault: Omit<Assessment, 'state' | 'detail'> | undefined,
+  nowMs: number,
+): Assessment {
+  const { started_at = new Date(nowMs).toISOString(), failover_seconds } = status.rehearsal ?? {};
+  const seconds = Math.max(0, (nowMs - Date.parse(started_at)) / 1_000);
+  const text = `A rehearsal has been in progress for ${formatSeconds(seconds)}`;
+  if (fault !== undefined) return { ...fault, state: 'bad', detail: `${text}.` };
+  if (status.rehearsal?.lacks_base)
+    return {
+      kind: 'no base',
+      state: 'bad',
+      side: 'source',
+      text: "A real failover would lack the source's data: this instance has no snapshot of it yet",
+      detail: `${text}.`,
+      action: 'Wait for the download, or end the rehearsal with `etcd-syncer promote --undo`.',
+    };
+  const state =
+    failover_seconds === undefined
+      ? 'Its failover was interrupted, so the standby is not ready for clients'
+      : 'The standby is writable, and is not being updated';
+  return {
+    // The start time may arrive after the phase, and the verdict must then follow it.
+    kind: `rehearsal ${status.rehearsal?.started_at}`,
+    seconds,
+    state: 'warning',
+    text,
+    detail: `${state}. ${capitalize(rehearsalProtection(configurationIn(status)))}.`,
+    action:
+      "To end it, stop the standby's clients and run `etcd-syncer promote --undo`. In a real disaster, run `etcd-syncer promote --accept-loss`.",
+  };
+}
+
+/** Returns undefined unless replica mode is undoing a promotion. */
+export function assessUndo(status: Status): Assessment | undefined {
+  const { undo } = status;
+  if (undo === undefined || !isUndoing(status)) return undefined;
+  const detail = `${capitalize(describeUndoStep(undo))}.`;
+  if (!undo.interrupted)
+    return { kind: 'undo', state: 'warning', text: 'The promotion is being undone', detail };
+  return {
+    kind: 'undo interrupted',
+    state: 'bad',
+    text: 'The instance that was undoing the promotion is lost, and the standby may have no leader',
+    detail,
+    action: 'Repeat `etcd-syncer promote --undo`.',
+  };
+}
+
+/** Returns undefined if there is nothing to add to the news of the promotion. */
+export function assessOldSource(status: Status, nowMs: number): Assessment | undefined {
+  const { old_source } = status;
+  if (old_source === undefined) return undefined;
+  if (old_source.state === 'standby') return FAILED_BACK;
+  const problem = findOldSourceProblem(old_source, nowMs);
+  if (problem === undefined) return undefined;
+  const isLost = old_source.state === 'unreachable';
+  return {
+    ...problem,
+    kind: problem.text,
+    despite: problem.text,
+    side: 'source',
+    detail: `It ${describeOldSource(old_source)}.`,
+    action: isLost
+      ? `${SWITCH_CLIENTS} ${nextStep(status)}`
+      : actionOf(problem.code, configurationIn(status)),
+  };
+}
+
+const SWITCH_CLIENTS =
+  'Switch all clients to the destination, and make sure that none can reach the old source.';
+
+const FAILED_BACK: Assessment = {
+  kind: 'failed back',
+  state: 'good',
+  text: 'Promotion complete, and the old source has become a standby',
+  detail: 'This process replicates nothing, and no longer watches the old source.',
+};
+
+/**
+ * A process that was started to replicate may instead have found the record of an old promotion,
+ * which deserves a warning.
+ */
+export function assessPromoted(status: Status): Assessment {
+  const { promotion, switchover } = status;
+  if (promotion?.promoted_before === true && promotion.step === 'done') {
+    return {
+      kind: 'promoted before',
+      state: 'warning',
+      text: 'The destination was already promoted: nothing is being replicated',
+      detail: '',
+      action: ERROR_CODES.DEST_PROMOTED.action,
+    };
+  }
+  return {
+    kind: 'promoted',
+    state: 'good',
+    text: 'Promotion complete: switch clients to the destination',
+    detail: switchover?.rollback_suspended
+      ? `${capitalize(ROLLBACK_SUSPENDED)}.`
+      : 'Replication has ended permanently.',
+    action: nextStep(status),
+  };
+}
+
+function nextStep(status: Status): string {
+  if (status.promotion?.step === 'settling leases')
+    return 'Leave etcd-syncer running until the leases are settled.';
+  return configurationIn(status) === 'zookeeper'
+    ? 'Leave etcd-syncer running until the ensemble is shut down for good: it reports if the ensemble returns.'
+    : 'Leave etcd-syncer running: when the old source returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
+}
+
+export function assessFailback(failback: FailbackStatus): Assessment {
+  return {
+    kind: 'failback',
+    state: 'warning',
+    text: 'A failback is in progress: the promoted cluster has no standby yet',
+    detail: `${capitalize(describeFailbackStep(failback))}.`,
+    action: 'Leave etcd-syncer running, and keep clients away from the old source.',
+  };
+}

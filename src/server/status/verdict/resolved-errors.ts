@@ -1,0 +1,35 @@
+import { ERROR_CODES, isAboutSource, isErrorCode } from '../../../base/errors/error-codes.ts';
+import type { Status } from '../status.ts';
+import { RETRIED_WITHIN_MS } from './verdict.ts';
+
+type RecentError = Status['last_errors'][number];
+
+/**
+ * Marks the errors that replication has recovered from. Pure.
+ *
+ * @param status with its overview
+ */
+export function withResolvedErrors(status: Status): Status {
+  const last_errors = status.last_errors.map(({ resolved: _resolved, ...error }) =>
+    isResolved(error, status) ? { ...error, resolved: true as const } : error,
+  );
+  return { ...status, last_errors };
+}
+
+/**
+ * The evidence is that the destination has caught up with a later moment. That says nothing of a
+ * problem that never held replication up, or of a member that replication can do without.
+ */
+function isResolved({ at, code }: RecentError, status: Status): boolean {
+  const { overview, verdict, replicated_at = '' } = status;
+  if (overview === undefined || !isErrorCode(code) || verdict?.code === code) return false;
+  const { about, effect } = ERROR_CODES[code];
+  if (about === 'request' || about === 'promotion' || about === 'history') return false;
+  if (effect === 'reported' && code !== 'REPLICATION_STALLED') return false;
+  const members = [
+    ...(about === 'destination' ? [] : overview.source.members),
+    ...(isAboutSource(code) ? [] : overview.destination.members),
+  ];
+  if (members.some(({ state }) => state === 'down')) return false;
+  return Date.parse(replicated_at) > Date.parse(at) + RETRIED_WITHIN_MS;
+}

@@ -1,0 +1,501 @@
+import {
+  actionOf,
+  ERROR_CODES,
+  isAboutSource,
+  isErrorCode,
+} from '../../../base/errors/error-codes.ts';
+import type { Configuration } from '../../../base/model/configuration.ts';
+import {
+  formatBytes,
+  formatCount,
+  formatEntries,
+  formatSeconds,
+} from '../../../base/util/units.ts';
+import { type Assessment, capitalize, type Verdict } from '../fields/assessment.ts';
+import { describeBacklog, findingsOf, LAG_WARNING_SECONDS } from './conditions.ts';
+import { describeNameProblem } from '../fields/dns-status.ts';
+import { hasOutcome } from '../text/failback-text.ts';
+import { configurationIn, isConnected, isSilent } from '../figures.ts';
+import type { TakeoverBlocker } from '../fields/ha-status.ts';
+import type { Phase } from '../fields/phase.ts';
+import { describeBytes, describeCount } from '../fields/phase.ts';
+import {
+  assessFailback,
+  assessOldSource,
+  assessPromoted,
+  assessPromoting,
+  assessRehearsal,
+  assessUndo,
+} from './promotion-verdict.ts';
+import { isRehearsalOpen } from '../fields/rehearsal-status.ts';
+import { describeStall } from '../progress/stall.ts';
+import type { SnapshotProgress, Status } from '../status.ts';
+import { activeSwitchover } from '../text/switchover-text.ts';
+import { assessSwitchover } from './switchover-verdict.ts';
+
+/*
+ * Derives the verdict, the one-line assessment in `status` and on the status page. Some
+ * released names mislead: the phase `standby` and `ha.standby` mean a passive instance under --ha,
+ * `ha.writer` is the active instance, and the phase `seating` means connecting to the source.
+ */
+
+/** The threshold of the alert EtcdSyncerLagging. */
+const LAG_ALERT_SECONDS = 30;
+/**
+ * The time allowed for connecting to both clusters after replication starts. Until then, a missing
+ * connection is not a fault.
+ */
+const CONNECT_MS = 10_000;
+const RECONNECT_MS = 3_000;
+const REPLICATION_PHASES: readonly Phase[] = ['catching-up', 'replicating', 'stalled'];
+/** An error up to this long before a problem was noticed may be its cause. */
+const CAUSE_WINDOW_MS = 15_000;
+/** An error that is being retried recurs within this time. */
+export const RETRIED_WITHIN_MS = 5_000;
+
+type Side = NonNullable<Verdict['side']>;
+
+/**
+ * The advice includes --endpoints because etcdctl would otherwise query the local cluster, which is
+ * usually the standby.
+ */
+const CHECK_ETCD = 'Check the source: `etcdctl --endpoints=SOURCE endpoint status --cluster`.';
+const CHECK_ZOOKEEPER =
+  "Send `srvr` to each ZooKeeper server's client port to see whether it is running and which one is the leader.";
+const FAILOVER_HINT =
+  'To see the plan of a failover without starting it, run `etcd-syncer promote --accept-loss --dry-run`.';
+
+/**
+ * Turns status samples into a verdict: what is wrong, since when, and what to do. Call `verdictOf`
+ * about once a second.
+ */
+export class VerdictTracker {
+  #kind = '';
+  #sinceMs = 0;
+  /** Until this time, the `catching-up` phase may still be establishing connections. */
+  #connectingUntilMs: number | undefined;
+  #rehearsingSinceMs: number | undefined;
+
+  verdictOf(status: Status, nowMs: number): Verdict {
+    const isConnecting = this.#isConnecting(status.phase, nowMs);
+    const assessed = applyConditions(assess(status, isConnecting, nowMs), status, nowMs);
+    const { kind, seconds = 0, hint, ...assessment } = assessed;
+    const { side, code } = assessment;
+    if (kind !== this.#kind) {
+      this.#kind = kind;
+      this.#sinceMs = nowMs - seconds * 1_000;
+    }
+    if (assessment.state === 'good') return assessment;
+    const needsCause = side !== undefined && code === undefined;
+    const error = needsCause ? findCause(status, side, this.#sinceMs - CAUSE_WINDOW_MS) : undefined;
+    const detail = needsCause ? withUnresolvedName(assessment.detail, status) : assessment.detail;
+    const verdict = {
+      ...assessment,
+      ...error,
+      detail,
+      since: new Date(this.#sinceMs).toISOString(),
+    };
+    return hint === undefined ? verdict : { ...verdict, action: `${verdict.action} ${hint}` };
+  }
+
+  #isConnecting(phase: Phase, nowMs: number): boolean {
+    // In replica mode, the learner restarts when a rehearsal begins.
+    this.#rehearsingSinceMs =
+      phase === 'rehearsing' ? (this.#rehearsingSinceMs ?? nowMs) : undefined;
+    if (this.#rehearsingSinceMs !== undefined)
+      return nowMs - this.#rehearsingSinceMs < RECONNECT_MS;
+    if (this.#connectingUntilMs === undefined || !REPLICATION_PHASES.includes(phase)) {
+      this.#connectingUntilMs = nowMs + CONNECT_MS;
+    }
+    if (phase === 'replicating') this.#connectingUntilMs = nowMs;
+    return phase === 'catching-up' && nowMs < this.#connectingUntilMs;
+  }
+}
+
+/** Mentions a name without any address, which would otherwise look like a member that is down. */
+function withUnresolvedName(detail: string, { dns }: Status): string {
+  const unresolved = dns?.find(({ addresses }) => addresses.length === 0);
+  if (unresolved === undefined) return detail;
+  return `${detail} ${capitalize(describeNameProblem(unresolved))}.`.trim();
+}
+
+/**
+ * Returns the code and advice of the newest error on that side since `fromMs`. An MTU black hole
+ * outranks the timeouts that it keeps causing.
+ */
+function findCause(
+  status: Status,
+  side: Side,
+  fromMs: number,
+): Pick<Verdict, 'code' | 'action'> | undefined {
+  const errors = status.last_errors.filter(
+    ({ at, code }) => Date.parse(at) >= fromMs && canAffect(code, side),
+  );
+  const error = errors.find(({ code }) => code === 'MTU_BLACK_HOLE') ?? errors.at(-1);
+  if (error === undefined) return undefined;
+  const { code } = error;
+  return isErrorCode(code) ? { code, action: actionOf(code, configurationIn(status)) } : { code };
+}
+
+/**
+ * Returns true if an error could explain a problem on that side. Connection errors, such as a bad
+ * certificate, can occur on any side.
+ */
+function canAffect(code: string, side: Side): boolean {
+  if (!isErrorCode(code)) return side === 'here';
+  const { about } = ERROR_CODES[code];
+  if (about === 'connection') return true;
+  if (about === 'history') return false;
+  if (isAboutSource(code)) return side === 'source';
+  return side === (about === 'destination' ? 'destination' : 'here');
+}
+
+function assess(status: Status, isConnecting: boolean, nowMs: number): Assessment {
+  const { phase, lag } = status;
+  if (phase === 'bootstrapping') return assessBootstrap(status.bootstrap);
+  if (phase === 'stopped') return assessStopped(status);
+  const notStandby =
+    assessUndo(status) ?? assessAdoption(status, nowMs) ?? assessIndependent(status, nowMs);
+  if (notStandby !== undefined) return notStandby;
+  if (phase === 'standby' && isRehearsalOpen(status) && status.ha?.standby?.warm)
+    return assessRehearsal(status, undefined, nowMs);
+  if (phase === 'standby') return assessOldSource(status, nowMs) ?? assessPassive(status);
+  const failback = status.switchover?.failback;
+  if (failback !== undefined && !hasOutcome(failback)) return assessFailback(failback);
+  if (phase === 'promoted') return assessOldSource(status, nowMs) ?? assessPromoted(status);
+  if (phase === 'promoting') return assessPromoting(status);
+  if (phase === 'rehearsing')
+    return assessRehearsal(
+      status,
+      isConnecting && !status.log_full ? undefined : rehearsalFault(status),
+      nowMs,
+    );
+  const switchover = activeSwitchover(status.switchover);
+  if (switchover !== undefined) return assessSwitchover(switchover);
+  const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? findFault(status) : undefined;
+  if (fault !== undefined)
+    return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(lag))}.` };
+  if (phase === 'catching-up' && status.bootstrap !== undefined)
+    return { ...assessBootstrap(status.bootstrap), side: 'source' };
+  if (phase === 'catching-up' && status.replica?.members.some(needsSnapshot)) {
+    const sending = status.replica.members.find(({ snapshot }) => snapshot !== undefined);
+    const detail = sending?.snapshot
+      ? `Member ${sending.id}: ${describeSnapshot(sending.snapshot)}.`
+      : '';
+    return { kind: 'database', state: 'warning', text: SEEDING, detail, side: 'destination' };
+  }
+  if (phase !== 'replicating' && phase !== 'stalled') {
+    const text = PHASE_TEXT[phase === 'catching-up' && !isConnected(status) ? 'seating' : phase];
+    return { kind: phase, state: 'warning', text, detail: '', side: 'source' };
+  }
+  if (lag.seconds > LAG_WARNING_SECONDS) {
+    return {
+      kind: 'lag',
+      seconds: lag.seconds,
+      side: 'destination',
+      state: lag.seconds > LAG_ALERT_SECONDS ? 'bad' : 'warning',
+      text: `The destination is ${formatSeconds(lag.seconds)} behind the source`,
+      detail: `${formatEntries(lag.entries)} pending, ${formatBytes(lag.bytes)}.`,
+      action: 'If the lag is shrinking, wait. Otherwise see EtcdSyncerLagging in docs/runbooks.md.',
+    };
+  }
+  return assessReplicating(status);
+}
+
+function assessAdoption(
+  { phase, adoption, last_errors }: Status,
+  nowMs: number,
+): Assessment | undefined {
+  const assessment = { kind: 'adoption', state: 'warning' } as const;
+  if (adoption !== undefined) {
+    const detail = adoption.waiting_for ? `Waiting for ${adoption.waiting_for}.` : '';
+    return { ...assessment, text: `Adopting the destination (${adoption.step})`, detail };
+  }
+  const { code, message, at = '' } = last_errors.at(-1) ?? {};
+  if (phase !== 'seating' || !(nowMs - Date.parse(at) < CAUSE_WINDOW_MS)) return undefined;
+  if (code !== 'ADOPTION_WAITING' && code !== 'STANDBY_UNREACHABLE') return undefined;
+  const [text, detail] = ['The standby is not ready', capitalize(`${message}.`)];
+  return {
+    ...assessment,
+    side: 'destination',
+    text,
+    detail,
+    code,
+    action: actionOf(code, 'replica'),
+  };
+}
+
+/** A second writable cluster outranks the faults that it causes, such as the missing quorum. */
+function assessIndependent(
+  { replica, last_errors }: Status,
+  nowMs: number,
+): Assessment | undefined {
+  const code = 'STANDBY_INDEPENDENT';
+  // Without a session, the search for the standby keeps failing with this error.
+  const error = last_errors.findLast(
+    each => each.code === code && nowMs - Date.parse(each.at) < RETRIED_WITHIN_MS,
+  );
+  const text = replica ? replica.problems?.find(each => each.code === code)?.text : error?.message;
+  if (text === undefined) return undefined;
+  return {
+    kind: code,
+    state: 'bad',
+    side: 'destination',
+    text: capitalize(text),
+    detail: replica?.initial_cluster ? `It needs --initial-cluster=${replica.initial_cluster}` : '',
+    code,
+    action: actionOf(code, 'replica'),
+  };
+}
+
+type Fault = Omit<Assessment, 'state' | 'detail'>;
+
+/** Finds the most specific reason why changes are not reaching the destination. */
+function findFault(status: Status): Fault | undefined {
+  const { stall, destination, log_full: isFull = false } = status;
+  const configuration = configurationIn(status);
+  // When the queue is full, etcd-syncer disconnects from ZooKeeper on purpose, so the source is not
+  // at fault.
+  const atSource = isFull && configuration === 'zookeeper' ? undefined : sourceFault(status);
+  if (atSource !== undefined) return atSource;
+  if (isFull) {
+    const cause = destination.blocked ? blockedFault(status).text : 'The destination is behind';
+    return logFullFault(cause, configuration);
+  }
+  // In replica mode, etcd-syncer does not lead the standby before it has the source's data.
+  const awaitsSnapshot = status.replica?.leading === false && status.bootstrap !== undefined;
+  if (destination.blocked && !awaitsSnapshot) return blockedFault(status);
+  if (stall === undefined) return differenceFault(status);
+  const action = ERROR_CODES.REPLICATION_STALLED.action;
+  return { kind: 'stalled', ...stall, text: describeStall(stall), action };
+}
+
+/** The destination is not written to, so only the polls of its members notice an outage. */
+function rehearsalFault(status: Status): Fault | undefined {
+  if (!status.log_full) return sourceFault(status) ?? quorumFault(status);
+  return logFullFault('A rehearsal holds replication back', configurationIn(status));
+}
+
+function quorumFault({ member_lists }: Status): Fault | undefined {
+  const voters = member_lists?.destination.members.filter(({ is_learner }) => !is_learner) ?? [];
+  const down = voters.filter(({ responds }) => responds === false);
+  if (down.length === 0 || 2 * down.length < voters.length) return undefined;
+  return {
+    kind: 'no quorum',
+    side: 'destination',
+    text: "Too few of the standby's members respond: a failover would not work",
+    action: 'Check the destination: `etcdctl --endpoints=DESTINATION endpoint status --cluster`.',
+  };
+}
+
+function differenceFault({ replica }: Status): Fault | undefined {
+  const code = 'STANDBY_DIFFERS';
+  const text = replica?.problems?.find(problem => problem.code === code)?.text;
+  if (text === undefined) return undefined;
+  return {
+    kind: code,
+    side: 'destination',
+    text: capitalize(text),
+    code,
+    action: actionOf(code, 'replica'),
+  };
+}
+
+function sourceFault(status: Status): Fault | undefined {
+  const configuration = configurationIn(status);
+  const action = configuration === 'zookeeper' ? CHECK_ZOOKEEPER : CHECK_ETCD;
+  const advice = { side: 'source', action, hint: FAILOVER_HINT } as const;
+  if (!isConnected(status)) {
+    const text = 'No source member is responding: new entries are not arriving';
+    return { kind: 'no stream', text, ...advice };
+  }
+  if (!isSilent(status)) return undefined;
+  const seconds = status.source.silent_seconds;
+  const subject = configuration === 'watch' ? 'The source' : "The source's leader";
+  const text = `${subject} has been silent for ${formatSeconds(seconds)}: new entries are not arriving`;
+  return { kind: 'silent', seconds, text, ...advice };
+}
+
+function logFullFault(cause: string, configuration: Configuration): Fault {
+  const buffersInMemory = configuration === 'zookeeper';
+  const code = buffersInMemory ? 'ZOOKEEPER_LEFT' : 'LOG_FULL';
+  return {
+    kind: 'log full',
+    side: 'destination',
+    text: `${cause}, and the ${buffersInMemory ? 'in-memory queue' : 'local log'} is full: no new entries are accepted from the source`,
+    code,
+    action: actionOf(code, configuration),
+  };
+}
+
+function blockedFault({ replica }: Status): Fault {
+  const fault = { kind: 'blocked', side: 'destination' } as const;
+  if (replica === undefined) {
+    return {
+      ...fault,
+      text: 'The destination is not accepting writes',
+      action: `Check the destination: \`etcdctl --endpoints=DESTINATION endpoint status --cluster\`. Replication resumes automatically.`,
+    };
+  }
+  const members = replica.members.filter(({ non_voting }) => !non_voting);
+  const away = members.filter(({ state }) => state === 'away');
+  return 2 * away.length >= members.length
+    ? {
+        ...fault,
+        text: 'The standby has no quorum: too few members are connected',
+        action: `Start these standby members, or check that they can reach the virtual members' ports: ${away.map(({ id }) => id).join(', ')}. Replication resumes automatically.`,
+      }
+    : {
+        ...fault,
+        text: 'The standby has not elected etcd-syncer as its leader',
+        action:
+          'Wait for the election. If it does not finish, check that no other etcd-syncer is leading this standby.',
+      };
+}
+
+/** Assesses replication that is keeping up. Whether that is good depends on the conditions. */
+function assessReplicating({ lag, destination, v2_keys }: Status): Assessment {
+  const { revision_state = 'high' } = destination;
+  const detail = [
+    `${capitalize(describeBacklog(lag))}.`,
+    ...(v2_keys === undefined ? [] : ['Keys of the v2 API are not replicated.']),
+    ...(destination.merged === true ? [MERGED] : []),
+    ...(revision_state === 'high' ? [] : [LOW_REVISION]),
+  ].join(' ');
+  const text = 'The destination is keeping up with the source';
+  return { kind: 'fine', state: 'good', text, detail, despite: 'Replicating' };
+}
+
+/** The one way to a good verdict. It also adds every unmet condition to a warning that allows it. */
+function applyConditions(assessment: Assessment, status: Status, nowMs: number): Assessment {
+  const { despite, ...rest } = assessment;
+  if (despite === undefined && rest.state !== 'good') return rest;
+  const [first, ...others] = findingsOf(status, nowMs).filter(({ state }) => state !== 'met');
+  if (first === undefined) return rest;
+  const more = others.map(({ evidence }) => `${capitalize(evidence)}.`);
+  const detail = [rest.detail, ...more].join(' ').trim();
+  if (rest.state !== 'good') return { ...rest, detail };
+  const { name, evidence, code, action = rest.action } = first;
+  return {
+    kind: `${name} ${code ?? action}`,
+    state: 'warning',
+    text: `${despite ?? rest.text}, but ${evidence}`,
+    detail,
+    ...(action && { action }),
+    ...(code && { code }),
+  };
+}
+
+export function describeSnapshot({
+  sent_bytes,
+  total_bytes,
+  seconds_left,
+}: SnapshotProgress): string {
+  const left = seconds_left === undefined ? 'stalled' : `${formatSeconds(seconds_left)} left`;
+  return `${formatBytes(sent_bytes)} of ${formatBytes(total_bytes)} sent, ${left}`;
+}
+
+function needsSnapshot({ state }: { readonly state: string }): boolean {
+  return state === 'behind' || state === 'installing';
+}
+
+/** A process that still serves its status in this phase has an error at the source, or a full disk. */
+function assessStopped({ last_errors }: Status): Assessment {
+  const cause = last_errors.findLast(
+    ({ code }) => canAffect(code, 'here') || canAffect(code, 'source'),
+  );
+  const isHere = cause !== undefined && canAffect(cause.code, 'here');
+  const side = isHere ? 'here' : 'source';
+  return { kind: 'stopped', side, state: 'bad', text: 'Replication has stopped', detail: '' };
+}
+
+const SEEDING = "Sending a snapshot of the source to the standby's members";
+
+const MERGED =
+  'Keys that only the destination has are kept (--on-nonempty=merge), including any whose deletion at the source etcd-syncer missed.';
+
+const LOW_REVISION =
+  'Revisions differ between the clusters, so clients that remember one would need a restart after a failover: `etcd-syncer explain DEST_REVISION_LOW`.';
+
+const PHASE_TEXT = {
+  starting: 'Starting',
+  seating: 'Connecting to the source',
+  'catching-up': 'Catching up with the source',
+  draining: 'Stopping: waiting for writes in flight',
+} as const;
+
+function assessBootstrap(progress: Status['bootstrap']): Assessment {
+  const text = 'Copying a snapshot of the source to the destination';
+  const assessment = { kind: 'snapshot', state: 'warning', text } as const;
+  if (progress === undefined) return { ...assessment, detail: '' };
+  const { step, writes } = progress;
+  if (step === 'saving') return { ...assessment, detail: `Received ${describeBytes(progress)}.` };
+  const counts = `${capitalize(step)} ${describeCount(progress)}`;
+  if (step === 'reading') return { ...assessment, detail: `${counts}.` };
+  return { ...assessment, detail: `${counts}, ${formatCount(writes)} writes so far.` };
+}
+
+function adviseOn(
+  { side, code }: TakeoverBlocker,
+  status: Status,
+): Pick<Assessment, 'side' | 'code' | 'action'> {
+  return {
+    side,
+    code,
+    ...(isErrorCode(code) && { action: actionOf(code, configurationIn(status)) }),
+  };
+}
+
+function assessPassive(status: Status): Assessment {
+  const { ha } = status;
+  const blocker = ha?.blocker;
+  const writer = ha?.writer;
+  if (writer === undefined) {
+    const reason = blocker && `This instance cannot take over: ${blocker.message}.`;
+    return {
+      kind: 'no active instance',
+      side: 'destination',
+      state: 'bad',
+      text: 'No instance is active: nothing is being replicated',
+      detail: ha?.halted ?? reason ?? 'This instance is trying to take over.',
+      ...(blocker && adviseOn(blocker, status)),
+      ...(blocker?.code === 'SOURCE_UNREACHABLE' && { hint: FAILOVER_HINT }),
+    };
+  }
+  const detail = `${writer.name} is active: ${writer.url}.`;
+  const lacksEntries = ha?.standby?.warm === true && ha.standby.lacks_entries === true;
+  // The standby's outage is what makes it lack them, and the active instance reports that.
+  if (blocker !== undefined && !(lacksEntries && blocker.code === 'STANDBY_UNREACHABLE')) {
+    return {
+      kind: 'cannot take over',
+      state: 'warning',
+      text: `This instance is passive and cannot take over: ${blocker.message}`,
+      detail,
+      ...adviseOn(blocker, status),
+    };
+  }
+  if (lacksEntries) {
+    return {
+      kind: 'lacks entries',
+      side: 'destination',
+      state: 'warning',
+      text: 'This instance is passive, and may lack entries that the standby needs for a failover',
+      detail,
+      action: 'Keep the active instance running until a majority of the standby has caught up.',
+    };
+  }
+  return ha?.standby?.warm === true
+    ? {
+        kind: 'stands by',
+        state: 'good',
+        text: 'This instance is passive and ready to take over',
+        detail: `${detail} This instance takes over if that one stops.`,
+      }
+    : {
+        kind: 'cold',
+        side: 'here',
+        state: 'warning',
+        text: 'This instance is passive and not yet following the active one',
+        detail,
+      };
+}
