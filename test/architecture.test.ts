@@ -20,6 +20,7 @@ const FOLDERS = [
   'raft',
   'transport',
   'config',
+  'clusters',
   'server',
   'preflight',
   'download',
@@ -144,7 +145,7 @@ test('no source imports another', () => {
 
 test("only the raft source and replica mode use the learner's folders", () => {
   const isNeutral = (file: string): boolean =>
-    /^(config|server|preflight|download|old-source|mirror|sources\/(?!raft))/.test(file);
+    /^(config|clusters|server|preflight|download|old-source|mirror|sources\/(?!raft))/.test(file);
   expect(imports((from, to) => isNeutral(from) && LEARNER_ONLY.includes(folderOf(to)))).toEqual([]);
 });
 
@@ -162,6 +163,13 @@ test('every connection gets its addresses from the resolver', () => {
   expect(
     dialers.filter(file => !importsOf(file, textOf(file)).includes('base/net/lookup.ts')),
   ).toEqual(['storage/log/lock.ts']);
+});
+
+test('every etcd client comes from src/clusters', () => {
+  const builders = files.filter(file =>
+    /(new|extends) Etcd(Client|Connection)\b/.test(textOf(file)),
+  );
+  expect(builders.filter(file => !/^(clusters|etcd\/client)\//.test(file))).toEqual([]);
 });
 
 test('there are no barrel files', () => {

@@ -1,5 +1,5 @@
+import { destinationCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
-import { openDestinationClient } from '../config/destination-client.ts';
 import { requireEndpoints } from '../config/required.ts';
 import {
   type DestinationAccess,
@@ -13,8 +13,9 @@ export async function openDestination(context: Context): Promise<DestinationAcce
   if (config.mode === 'replica' && config.destEndpoints.length === 0)
     return await openStandbyClient(context);
   requireEndpoints('dest', config);
-  const client = await (config.mode === 'replica' ? openAtEndpoints : openDestinationClient)(
-    context,
-  );
+  const client =
+    config.mode === 'replica'
+      ? await openAtEndpoints(context)
+      : await destinationCluster(context).connect();
   return { client, [Symbol.dispose]: () => client.close() };
 }

@@ -2,7 +2,6 @@ import type { ErrorLog } from '../base/errors/error-log.ts';
 import type { Logger } from '../base/logger.ts';
 import type { Metrics } from '../base/metrics.ts';
 import type { HistoryRecorder } from '../history/record/recorder.ts';
-import type { Side } from './load.ts';
 import type { Config } from './options.ts';
 
 /** The process-wide dependencies of every command. Pass it on whole, and do not spread it into other objects. */
@@ -11,8 +10,6 @@ export interface Context {
   /** Passwords are read from here when needed, rather than copied into `config`. */
   readonly environment: NodeJS.ProcessEnv;
   readonly logger: Logger;
-  /** Configured endpoints that a running service has found to belong to a third cluster. */
-  readonly foreignEndpoints?: ReadonlySet<string> | undefined;
 }
 
 /** The context of a process that replicates. */
@@ -26,12 +23,4 @@ export interface RunContext extends Context {
 /** The context of a command, in this process's environment. */
 export function contextOf(config: Config, logger: Logger): Context {
   return { config, environment: process.env, logger };
-}
-
-/** Returns a side's endpoints without the foreign ones. They may change while the process runs. */
-export function usableEndpoints(
-  side: Side,
-  { config, foreignEndpoints }: Pick<Context, 'config' | 'foreignEndpoints'>,
-): readonly string[] {
-  return config[`${side}Endpoints`].filter(url => !foreignEndpoints?.has(url));
 }

@@ -1,9 +1,11 @@
 import type { Member } from '../base/model/changes.ts';
 import { TlsSource } from '../base/tls/tls.ts';
+import { sourceCluster } from '../clusters/cluster.ts';
+import { connectToMember } from '../clusters/member-client.ts';
 import type { Context } from '../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../config/load.ts';
 import { urlOf } from '../etcd/client/endpoints.ts';
-import { EtcdClient } from '../etcd/client/etcd-client.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { MemberMetrics } from '../etcd/client/member-metrics.ts';
 
@@ -55,7 +57,7 @@ export class DatabaseSizes {
     const { sourceEndpoints } = config;
     const login = sourceEndpoints.length === 0 ? {} : loadLogin('source', config, environment);
     const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
-    return new DatabaseSizes(tls, login, sourceEndpoints);
+    return new DatabaseSizes(tls, login, sourceCluster(context).ownEndpoints);
   }
 
   private constructor(tls: TlsSource, login: Login, endpoints: readonly string[]) {
@@ -146,10 +148,7 @@ export class DatabaseSizes {
     const known = this.#clients.get(url);
     if (known !== undefined) return known;
     const { user, password } = this.#endpoints.has(url) ? this.#login : {};
-    const client = new EtcdClient({
-      endpoints: [url],
-      tls: this.#tls,
-      sharesTls: true,
+    const client = connectToMember(url, this.#tls, {
       side: 'source',
       deadlineMs: DEADLINE_MS,
       user,

@@ -105,8 +105,9 @@ export async function probeLink(options: SaveOptions): Promise<boolean> {
 
 async function download(options: SaveOptions, method: Method): Promise<string> {
   const { dir, signal } = options;
+  const endpoint = await orAborted(options.client.selectEndpoint(), signal);
   // Other calls do not queue behind the snapshot, and closing the connection frees the member at once.
-  using client = options.client.onNewConnection();
+  using client = options.client.onNewConnection(endpoint);
   const file = join(dir, `${RECEIVING_PREFIX}${randomUUID()}.db`);
   const quotaAbort = new AbortController();
   const combined = AbortSignal.any([signal, quotaAbort.signal]);

@@ -2,11 +2,10 @@ import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
+import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
-import { openDestinationClient } from '../config/destination-client.ts';
 import type { Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
-import { openSourceClient } from '../config/source-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { hasAuth } from '../etcd/client/has-auth.ts';
@@ -14,7 +13,6 @@ import { readHeader } from '../etcd/client/header.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { hasKeysUnder } from '../etcd/client/prefix.ts';
 import { maxRequestBytes, maxTxnOps } from '../etcd/client/request-limits.ts';
-import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { detectManager } from '../learner/membership/learner-promoted.ts';
 import { listMembers } from '../learner/membership/source-members.ts';
 import { KUBERNETES_PREFIX } from '../mirror/audit/key-survey.ts';
@@ -86,11 +84,11 @@ async function withClient<T>(
   context: Context,
   work: (client: EtcdClient) => Promise<T>,
 ): Promise<T> {
-  using client = await (side === 'source' ? openSourceClient : openDestinationClient)(context);
+  using client = await (side === 'source' ? sourceCluster : destinationCluster)(context).connect();
   // A standby whose etcd-syncer is down has no leader, but still lists its members.
   client.requiresLeader = false;
   try {
-    return await tryEachEndpoint(client.endpoints, () => work(client));
+    return await work(client);
   } catch (error) {
     const { code, message } = toSyncerError(error);
     const { config } = context;

@@ -1,11 +1,10 @@
 import { formatBytes } from '../base/util/units.ts';
+import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
-import { openSourceClient } from '../config/source-client.ts';
 import { DatabaseSizes } from '../download/database-sizes.ts';
 import { saveSnapshot } from '../download/save-snapshot.ts';
 import { transferPolicyOf } from '../download/transfer-policy.ts';
 import { toNumber } from '../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import type { RecordedLog } from '../history/record/log-tap.ts';
 import type { Storage } from '../storage/data-dir/storage.ts';
 import { minLeaseTtlOf } from './node/source-versions.ts';
@@ -16,8 +15,8 @@ export function recordedLog(context: Context, storage: Storage, clusterId: bigin
   const download: RecordedLog['download'] = async (dir, maxBytes, signal) => {
     if (config.sourceEndpoints.length === 0)
       throw new Error('its first base is a snapshot of the source, which needs --source-endpoints');
-    using client = await openSourceClient(context, { clusterId });
-    const { dbSize } = await tryEachEndpoint(config.sourceEndpoints, () => client.status());
+    using client = await sourceCluster(context).connect({ clusterId });
+    const { dbSize } = await client.status();
     if (toNumber(dbSize) > maxBytes) {
       const text = `the source's database has ${formatBytes(toNumber(dbSize))}, but --log-max-size and the free disk space allow for ${formatBytes(Math.max(0, maxBytes))}`;
       throw new Error(text);

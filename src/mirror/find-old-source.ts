@@ -3,10 +3,9 @@ import { orAborted } from '../base/util/or-aborted.ts';
 import { checkpointKey, readCheckpoint, tryDecodeCheckpoint } from '../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { isActive } from '../checkpoint/upstream.ts';
+import { destinationCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
-import { openDestinationClient } from '../config/destination-client.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { EtcdObserver } from '../old-source/etcd-observer.ts';
 import type { FindOldSource, Observation } from '../old-source/monitor.ts';
 import { unlessDenied } from '../old-source/probe.ts';
@@ -35,10 +34,9 @@ export function oldSourceOfMirror(
     }
     const clusterId = await config.dataDir.clusterId();
     if (clusterId === undefined) return undefined;
-    using destination = await openDestinationClient(context);
-    const read = () => readCheckpoint(destination, checkpointKey(prefix, clusterId));
+    using destination = await destinationCluster(context).connect();
     const { checkpoint, answeredBy } = await orAborted(
-      tryEachEndpoint(destination.endpoints, read),
+      readCheckpoint(destination, checkpointKey(prefix, clusterId)),
       signal,
     );
     if (checkpoint?.promoted === undefined) return undefined;
@@ -54,7 +52,7 @@ export function oldSourceOfMirror(
         isCurrent,
         isStandby: client => hasReverseCheckpoint(client, reverseKey, checkpoint),
         openPromoted: async () => {
-          const client = await openDestinationClient({ ...context, config });
+          const client = await destinationCluster({ ...context, config }).connect();
           return { client, [Symbol.dispose]: () => client.close() };
         },
         // Until it is done, the promotion may be using the learner.

@@ -1,7 +1,7 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { untilAborted } from '../base/util/pause.ts';
 import { required } from '../base/util/required.ts';
-import { openDestinationClient } from '../config/destination-client.ts';
+import { destinationCluster } from '../clusters/cluster.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { emptyDataDir } from '../storage/data-dir/former-state.ts';
 import type { ScheduledCheck } from './check/scheduled-check.ts';
@@ -226,7 +226,7 @@ export class MirrorInstance implements RoleWork {
     if (promotion === undefined) return 'done';
     const gate = this.election?.period?.leadership;
     await session.release();
-    using client = await openDestinationClient(this.#context, { gate });
+    using client = await destinationCluster(this.#context).connect({ gate });
     const target = { clusterId, client, fence: gate && (() => gate.fence), signal };
     return (await this.promoter.runOffline(promotion, target)) ? 'promoted' : 'done';
   }

@@ -2,9 +2,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { repeat } from '../base/util/pause.ts';
-import { type Context, usableEndpoints } from '../config/context.ts';
-import { openDestinationClient } from '../config/destination-client.ts';
-import { openSourceClient } from '../config/source-client.ts';
+import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
+import type { Context } from '../config/context.ts';
 import { urlOf } from '../etcd/client/endpoints.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
@@ -48,8 +47,8 @@ export class MemberPoller {
 
   get lists(): MemberLists {
     return {
-      source: this.#listAt(usableEndpoints('source', this.#context)),
-      destination: this.#listAt(usableEndpoints('dest', this.#context)),
+      source: this.#listAt(sourceCluster(this.#context).ownEndpoints),
+      destination: this.#listAt(destinationCluster(this.#context).ownEndpoints),
     };
   }
 
@@ -115,9 +114,9 @@ export class MemberPoller {
     const { source, sourceEndpoints, destEndpoints } = context.config;
     const deadlineMs = DEADLINE_MS;
     const openSource = (url: string): Promise<EtcdClient> =>
-      openSourceClient(context, { endpoints: [url], deadlineMs });
+      sourceCluster(context).connect({ endpoints: [url], deadlineMs });
     const openDestination = (url: string): Promise<EtcdClient> =>
-      openDestinationClient(context, { endpoints: [url], deadlineMs });
+      destinationCluster(context).connect({ endpoints: [url], deadlineMs });
     await Promise.all([
       ...(source === 'zookeeper' ? [] : sourceEndpoints).map(url =>
         this.#poll(url, openSource, signal),

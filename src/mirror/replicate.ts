@@ -1,14 +1,14 @@
 import { isSourceAccessDenied } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
 import { isPromoted } from '../checkpoint/upstream.ts';
-import { openDestinationClient } from '../config/destination-client.ts';
+import { destinationCluster } from '../clusters/cluster.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { findClusterId, type IdentifySource } from '../server/find-cluster-id.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { followUnlessDiverged } from '../storage/data-dir/divergence.ts';
 import { ScheduledCheck } from './check/scheduled-check.ts';
 import { markDiverged } from './guards/mark-diverged.ts';
-import { readCheckpointEarly } from './guards/read-checkpoint.ts';
+import { confirmPair, readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
 import { Pipeline } from './pipeline/pipeline.ts';
 import type { Promoter } from './promote/promoter.ts';
@@ -76,7 +76,7 @@ class Attempt {
         isUrgent: promoter.waiting !== 'none',
         awaitSource: this.#awaitSource,
         refuseReversed: this.#refuseReversed,
-        replicate: source => this.#replicate(source),
+        replicate: source => this.#replicate(source, clusterId),
       });
     };
     await followUnlessDiverged(config.dataDir, follow, reason =>
@@ -84,21 +84,26 @@ class Attempt {
     );
   }
 
-  async #replicate(source: OpenedSource): Promise<AttemptOutcome> {
+  async #replicate(source: OpenedSource, sourceId: bigint): Promise<AttemptOutcome> {
     const { errors } = this.#context;
     const { promoter, period } = this.#options;
-    using client = await openDestinationClient(this.#context, {
+    using client = await destinationCluster(this.#context).connect({
       gate: period?.leadership,
       preopensTxnStream: true,
       onTlsError: error => errors.record(error),
     });
-    await this.#awaitSource(signal => this.#runPipeline(source, client, signal));
+    await this.#awaitSource(signal => this.#runPipeline(source, sourceId, client, signal));
     if (promoter.isOpen) return 'promoted';
     // Only a stop request and the start of a rehearsal end a pipeline otherwise.
     return this.#context.signal.aborted ? 'stopped' : 'rehearsing';
   }
 
-  async #runPipeline(source: OpenedSource, client: EtcdClient, signal: AbortSignal): Promise<void> {
+  async #runPipeline(
+    source: OpenedSource,
+    sourceId: bigint,
+    client: EtcdClient,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { signal: stopping } = this.#context;
     const { session, promoter, period, onPipeline, onChecks, onWriting } = this.#options;
     const pipeline: Pipeline = new Pipeline(this.#context, {
@@ -110,6 +115,7 @@ class Attempt {
       isFailoverWaiting: () => promoter.admitDuringRehearsal(),
       onCaughtUp: () => session.caughtUp?.(),
       onWriting: () => {
+        void confirmPair(this.#context, sourceId, client.clusterId);
         onWriting();
         promoter.onWriting(pipeline);
       },

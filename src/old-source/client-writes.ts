@@ -6,7 +6,6 @@ import { required } from '../base/util/required.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { readHeader } from '../etcd/client/header.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
-import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 
 /** The precision of the result. */
@@ -56,7 +55,7 @@ export class ClientWrites implements Disposable {
         (await readHeader(client, required(prefixes[0], 'a prefix'))).revision;
       const sample = async (): Promise<void> => {
         const after = this.#revision;
-        this.#revision = await tryEachEndpoint(client.endpoints, readRevision);
+        this.#revision = await readRevision();
         if (after === undefined || this.#revision <= after) return;
         const seen = new AbortController();
         const until = withTimeout(AbortSignal.any([this.#stopped.signal, seen.signal]), WATCH_MS);

@@ -1,9 +1,10 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { required } from '../base/util/required.ts';
+import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
-import { LOGIN_RETRY_MS, openSourceClient } from '../config/source-client.ts';
+import { LOGIN_RETRY_MS } from '../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { toId } from '../etcd/client/int64.ts';
@@ -66,7 +67,7 @@ export class EtcdObserver implements OldSourceObserver {
   static async open(context: Context, source: OldSource): Promise<EtcdObserver> {
     if (context.config.sourceEndpoints.length === 0)
       throw new SyncerError('CONFIG_INVALID', '--source-endpoints is not set');
-    const client = await openSourceClient(context, { clusterId: source.clusterId });
+    const client = await sourceCluster(context).connect({ clusterId: source.clusterId });
     return new EtcdObserver(context, source, client);
   }
 

@@ -1,6 +1,5 @@
 import { type SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { VIRTUAL_NAME_PREFIX } from '../base/model/changes.ts';
-import { required } from '../base/util/required.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';
@@ -14,8 +13,6 @@ export interface Probe extends Pick<OldSourceStatus, 'state' | 'reason'> {
 }
 
 const SOME_LEADERLESS = 'a member has no leader, but those that did not answer may have one';
-/** If the endpoints disagree, the first of these is reported. */
-const FAILED_STATES = ['unknown', 'replaced', 'unreachable'] as const;
 
 /**
  * Finds out whether the old source would accept a write, without sending one. A linearizable read
@@ -29,31 +26,22 @@ export async function probe(
   key: Uint8Array,
   isStandby: (client: EtcdClient) => Promise<boolean>,
 ): Promise<Probe> {
-  const failures: Probe[] = [];
-  const leaderless: pb.MemberListResponse[] = [];
-  while (failures.length < client.endpoints.length) {
-    const { endpoint } = client;
-    try {
-      const revision = toNumber((await client.range({ key, count_only: true })).header?.revision);
-      // In this order, no change up to `revision` can have come from the promoted cluster.
-      if (await isStandby(client)) return { state: 'standby' };
-      const alarm = /NOSPACE|CORRUPT/.exec(
-        (await unlessDenied(client.status()))?.errors.join() ?? '',
-      );
-      if (alarm === null) return { state: 'writable', revision };
-      return { state: 'fenced', reason: `it has a ${alarm[0]} alarm`, revision };
-    } catch (error) {
-      if (isEtcdError(error, 'no leader')) {
-        leaderless.push(...(await listWithoutLeader(client, endpoint)));
-        failures.unshift({ state: 'unreachable', reason: SOME_LEADERLESS });
-      } else failures.push(explain(toSyncerError(error)));
-      client.failOver(endpoint);
-    }
+  try {
+    const revision = toNumber((await client.range({ key, count_only: true })).header?.revision);
+    // In this order, no change up to `revision` can have come from the promoted cluster.
+    if (await isStandby(client)) return { state: 'standby' };
+    const alarm = /NOSPACE|CORRUPT/.exec(
+      (await unlessDenied(client.status()))?.errors.join() ?? '',
+    );
+    if (alarm === null) return { state: 'writable', revision };
+    return { state: 'fenced', reason: `it has a ${alarm[0]} alarm`, revision };
+  } catch (error) {
+    if (!isEtcdError(error, 'no leader')) return explain(toSyncerError(error));
+    const lists = await Promise.all(client.endpoints.map(each => listIfLeaderless(client, each)));
+    return preventQuorum(lists.flat())
+      ? { state: 'fenced', reason: 'it has no leader' }
+      : { state: 'unreachable', reason: SOME_LEADERLESS };
   }
-  const [first] = FAILED_STATES.flatMap(state => failures.filter(each => each.state === state));
-  if (first?.state !== 'unknown' && preventQuorum(leaderless))
-    return { state: 'fenced', reason: 'it has no leader' };
-  return required(first, 'an endpoint');
 }
 
 /**
@@ -74,12 +62,14 @@ export function preventQuorum(lists: readonly pb.MemberListResponse[]): boolean 
   return lists.length > 0 && lists.every(isShort);
 }
 
-/** Returns no list if the member does not answer, or needs a login, which takes a leader. */
-async function listWithoutLeader(
+/** Returns no list if the member has a leader, does not answer, or needs a login, which takes a leader. */
+async function listIfLeaderless(
   client: EtcdClient,
   endpoint: string,
 ): Promise<pb.MemberListResponse[]> {
   using direct = client.onNewConnection(endpoint);
+  const [asked] = await Promise.allSettled([direct.memberList({ linearizable: false })]);
+  if (asked.status === 'fulfilled' || !isEtcdError(asked.reason, 'no leader')) return [];
   direct.requiresLeader = false;
   return await direct.memberList({ linearizable: false }).then(
     list => [list],

@@ -9,7 +9,6 @@ import { saveSnapshot } from '../download/save-snapshot.ts';
 import type { TransferPolicy } from '../download/transfer-policy.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../etcd/client/try-each-endpoint.ts';
 import type { SavedData } from '../server/status/fields/switchover-status.ts';
 import { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
 import { replicatedKeys } from './change.ts';
@@ -46,9 +45,7 @@ export type SavedChanges = Omit<SavedData, 'leases' | 'users' | 'roles' | 'cance
  * including those in the journal, and a summary. Resolves once they are durable.
  */
 export function saveOldSource({ promoted, ...options }: SaveOptions): Promise<SavedData> {
-  return save(options, snapshot =>
-    tryEachEndpoint(promoted.endpoints, () => compareWithPromoted(snapshot, promoted)),
-  );
+  return save(options, snapshot => compareWithPromoted(snapshot, promoted));
 }
 
 /** Like `saveOldSource`, without a second cluster to compare with. */

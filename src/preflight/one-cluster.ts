@@ -1,5 +1,5 @@
 import { type Finding, failed } from '../base/errors/finding.ts';
-import { compareEndpoints } from '../config/compare-endpoints.ts';
+import { Cluster } from '../clusters/cluster.ts';
 import type { Side } from '../config/load.ts';
 import type { SourcePreflightOptions } from './options.ts';
 
@@ -10,6 +10,8 @@ export async function checkOneCluster(
   side: Side,
   options: SourcePreflightOptions,
 ): Promise<readonly Finding[]> {
-  const mismatch = await compareEndpoints(side, options, options.signal);
+  const cluster = new Cluster(side, options);
+  if (!cluster.isUnanimous) await Promise.allSettled([cluster.survey(options.signal)]);
+  const { mismatch } = cluster;
   return mismatch === undefined ? [] : [failed(CHECKS[side], 'CONFIG_INVALID', mismatch)];
 }

@@ -15,25 +15,25 @@ import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
 import { PromotionQueue } from './promotion/queue.ts';
 import { promotionRoutes } from './promotion/routes.ts';
-import { BlackHoleWatch } from './status/probes/black-hole-watch.ts';
 import { buildStatus, withConfiguration } from './status/build-status.ts';
-import { CaughtUpTime } from './status/progress/caught-up-time.ts';
+import { exportMetrics } from './status/export-metrics.ts';
+import { isRehearsalOpen } from './status/fields/rehearsal-status.ts';
+import { timeOf } from './status/figures.ts';
+import { overviewOf } from './status/overview/overview.ts';
+import { BlackHoleWatch } from './status/probes/black-hole-watch.ts';
 import { CertificateWatch } from './status/probes/certificate-watch.ts';
-import { conditionsOf } from './status/verdict/conditions.ts';
 import { EndpointWatch } from './status/probes/endpoint-watch.ts';
 import { etcdProbes } from './status/probes/etcd-probes.ts';
-import { exportMetrics } from './status/export-metrics.ts';
-import { timeOf } from './status/figures.ts';
 import { watchNames } from './status/probes/name-watch.ts';
-import { overviewOf } from './status/overview/overview.ts';
-import { Recorder } from './status/recorder.ts';
-import { isRehearsalOpen } from './status/fields/rehearsal-status.ts';
+import { WorkspaceWatch } from './status/probes/workspace-watch.ts';
+import { CaughtUpTime } from './status/progress/caught-up-time.ts';
 import { ReplicatedTime } from './status/progress/replicated-time.ts';
-import { withResolvedErrors } from './status/verdict/resolved-errors.ts';
+import { Recorder } from './status/recorder.ts';
 import type { Status } from './status/status.ts';
 import { withCompleteCommands } from './status/text/suggestions.ts';
+import { conditionsOf } from './status/verdict/conditions.ts';
+import { withResolvedErrors } from './status/verdict/resolved-errors.ts';
 import { VerdictTracker } from './status/verdict/verdict.ts';
-import { WorkspaceWatch } from './status/probes/workspace-watch.ts';
 
 /*
  * The process shell: everything about a running etcd-syncer that does not depend on its mode. Read this file, then mode.ts.
@@ -50,7 +50,7 @@ export class Server<M extends Mode = Mode> {
   readonly #blackHoles: BlackHoleWatch;
   readonly #workspace: WorkspaceWatch;
   readonly #caughtUp: CaughtUpTime;
-  readonly #endpoints: EndpointWatch;
+  readonly #endpoints = new EndpointWatch();
   readonly #verdicts = new VerdictTracker();
   readonly #replicated = new ReplicatedTime();
   readonly #abort = new AbortController();
@@ -74,12 +74,10 @@ export class Server<M extends Mode = Mode> {
         : undefined;
     const status = (): Status => this.status();
     const currentConfig = async () => (await this.mode.currentConfig?.()) ?? config;
-    this.#endpoints = new EndpointWatch(currentConfig, status);
     this.#context = {
       config,
       environment,
       logger,
-      foreignEndpoints: this.#endpoints.foreign,
       errors,
       metrics,
       history,

@@ -1,8 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
-import { openDestinationClient } from '../../src/config/destination-client.ts';
+import { destinationCluster, sourceCluster } from '../../src/clusters/cluster.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import { openSourceClient } from '../../src/config/source-client.ts';
 import { openSource } from '../../src/learner/membership/source-access.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { useFakeClock } from '../kit/clock.ts';
@@ -24,8 +23,8 @@ async function withFiles(use: (ca: string) => Promise<void>): Promise<void> {
 test('closing a client stops watching its certificate files, but closing one derived for another user does not', async () => {
   await withFiles(async ca => {
     const config = loadConfig({ sourceCacert: ca, destCacert: ca }, {});
-    for (const open of [openSourceClient, openDestinationClient]) {
-      const client = await open({ config, environment: {}, logger });
+    for (const cluster of [sourceCluster, destinationCluster]) {
+      const client = await cluster({ config, environment: {}, logger }).connect();
       client.as('alice', 'password').close();
       expect(watchers()).toBe(1);
       client.close();

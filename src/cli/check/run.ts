@@ -1,19 +1,19 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { Check, type CheckOptions } from '../../mirror/check/check.ts';
 import type { Login } from '../../mirror/check/logins.ts';
 import type { CheckReport } from '../../mirror/check/report.ts';
 import { hasV2Keys, v2KeysSkippedError } from '../../preflight/v2-keys.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { checkWithEnsemble } from '../../sources/zookeeper/check/ensemble-check.ts';
+import { fetchStatus } from '../inspect/status.ts';
+import { ProgressBar } from '../terminal/progress-bar.ts';
 import type { CheckFlags } from './flags.ts';
 import { authenticateAt } from './logins.ts';
 import type { CheckResumeFile } from './resume-file.ts';
-import { ProgressBar } from '../terminal/progress-bar.ts';
-import { fetchStatus } from '../inspect/status.ts';
 
 const LOG_EVERY_MS = 10_000;
 const LAG_POLL_MS = 1_000;
@@ -50,7 +50,7 @@ export async function checkSource(
   if (config.source === 'zookeeper')
     return await checkWithEnsemble(config, { ...common, ...probes });
   const from = await resumeFile?.read();
-  using source = await openSourceClient(contextOf(config, common.logger), { usesHttp2: true });
+  using source = await sourceCluster(contextOf(config, common.logger)).connect({ usesHttp2: true });
   const [sourceLogin, destinationLogin] = [
     authenticateAt(source),
     authenticateAt(common.destination),

@@ -2,19 +2,19 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { clientFilesOf } from '../../clusters/client-files.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import { reverseConfig } from '../../mirror/failback/reverse-options.ts';
 import { unlessDenied } from '../../old-source/probe.ts';
-import { maySendSourceLogin, standbyClientFiles } from '../../replica/membership/locate-standby.ts';
+import { maySendSourceLogin } from '../../replica/membership/locate-standby.ts';
 import { isMarkedPromoted } from '../../replica/records/end-markers.ts';
 import { decodePromotionKey, promotionKeyOf } from '../../replica/records/promotion-key.ts';
 import { switchoverFile } from '../../replica/records/switchover-record.ts';
@@ -153,7 +153,7 @@ function storedSourceId({ dataDir }: Config): Promise<bigint | undefined> {
 /** Returns options whose source is the destination. */
 function swapSides(config: Config): Config {
   if (config.mode === 'mirror') return reverseConfig(config);
-  const { ca, cert, key } = standbyClientFiles(config);
+  const { ca, cert, key } = clientFilesOf('dest', config);
   const login = maySendSourceLogin(config) ? config : reverseConfig(config);
   return {
     ...login,
@@ -191,8 +191,10 @@ async function tryInspect(context: Context): Promise<Answer> {
 }
 
 async function inspect(context: Context, deadlineMs?: number): Promise<ClusterFacts> {
-  using client = await openSourceClient(context, deadlineMs === undefined ? {} : { deadlineMs });
-  return await tryEachEndpoint(client.endpoints, () => readFacts(client, context.config));
+  using client = await sourceCluster(context).connect(
+    deadlineMs === undefined ? {} : { deadlineMs },
+  );
+  return await readFacts(client, context.config);
 }
 
 async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFacts> {

@@ -1,9 +1,8 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { openSourceClient } from '../../config/source-client.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { Workspace } from '../../history/replay/workspace.ts';
 import type { LiveCluster } from './cluster.ts';
 
@@ -14,18 +13,16 @@ export async function downloadCluster(
   workspace: Workspace,
 ): Promise<string> {
   const { signal } = workspace;
-  using client = await openSourceClient(context, { clusterId });
+  using client = await sourceCluster(context).connect({ clusterId });
   const sizes = await DatabaseSizes.open(context);
   const policy = transferPolicyOf(context);
   const progress = workspace.begin('saving', 0);
   const onProgress = (done: number, total: number): void =>
     void Object.assign(progress, { done, total });
   try {
-    return await tryEachEndpoint(client.endpoints, async () => {
-      // After a linearizable read, this member has every acknowledged write.
-      await client.range({ key: Uint8Array.of(0), count_only: true });
-      return await saveSnapshot({ client, sizes, dir, policy, onProgress, signal });
-    });
+    // After a linearizable read, this member has every acknowledged write.
+    await client.range({ key: Uint8Array.of(0), count_only: true });
+    return await saveSnapshot({ client, sizes, dir, policy, onProgress, signal });
   } catch (cause) {
     const { code, message } = toSyncerError(cause);
     if (code !== 'SOURCE_PERMISSION') throw cause;

@@ -2,21 +2,21 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { Logger } from '../../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Percentiles } from '../../base/util/percentiles.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { requireClientPorts } from '../../config/required.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { parseDuration } from '../../config/values.ts';
 import { type ProbeReport, runProbe } from '../../mirror/check/probe.ts';
 import { ProbedEtcd, type ProbedSource } from '../../mirror/check/probed-source.ts';
 import { openEnsembleAccess } from '../../sources/zookeeper/check/ensemble-access.ts';
 import { ProbedEnsemble } from '../../sources/zookeeper/check/probed-ensemble.ts';
-import { printResult, stderrLogger } from '../terminal/command-io.ts';
-import { addOptions } from '../options/command-options.ts';
 import { openDestination } from '../destination.ts';
+import { addOptions } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
 import { inCurrentDirection } from '../stored-direction.ts';
+import { printResult, stderrLogger } from '../terminal/command-io.ts';
 
 const PROBE_PREFIX = '__etcd_syncer_probe__/';
 /**
@@ -95,7 +95,6 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
   return await runProbe({
     source: source.probed,
     destination: destination.client,
-    destEndpoints: destination.client.endpoints,
     filter: keyFilterOf(config),
     prefix: prefixOf(config, flags),
     count: flags.count ?? defaultCount,
@@ -119,9 +118,9 @@ async function openProbedSource(
       [Symbol.dispose]: () => access[Symbol.dispose](),
     };
   }
-  const client = await openSourceClient(contextOf(config, logger));
+  const client = await sourceCluster(contextOf(config, logger)).connect();
   return {
-    probed: new ProbedEtcd(client, config.sourceEndpoints),
+    probed: new ProbedEtcd(client),
     [Symbol.dispose]: () => client.close(),
   };
 }

@@ -3,21 +3,19 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import { requireEndpoints } from '../../config/required.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { findWorkingEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { compareRevisions, firstRevision, readRevisions } from '../../mirror/guards/revisions.ts';
 import { learnerRecordKey } from '../../mirror/ha/leader-key.ts';
 import { withoutDestination } from '../../mirror/ha/learner-record.ts';
 import { refusePromoted } from '../../mirror/writer/validate-checkpoint.ts';
-import { printResult, stderrLogger } from '../terminal/command-io.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
-import { restoreCommands, type StandbyMember } from '../terminal/shell-commands.ts';
 import { inMirrorDirection } from '../stored-direction.ts';
+import { printResult, stderrLogger } from '../terminal/command-io.ts';
+import { restoreCommands, type StandbyMember } from '../terminal/shell-commands.ts';
 
 /*
  * The `lift` command, which prints how to raise ("lift") the destination's revision far above the
@@ -59,12 +57,11 @@ export function liftCommand(parent: Command): void {
       }
       requireEndpoints('dest', config);
       const logger = stderrLogger(config);
-      using destination = await openDestinationClient(contextOf(config, logger));
+      using destination = await destinationCluster(contextOf(config, logger)).connect();
       using source =
         config.sourceEndpoints.length === 0
           ? undefined
-          : await openSourceClient(contextOf(config, logger));
-      for (const client of [destination, source]) if (client) await findWorkingEndpoint(client);
+          : await sourceCluster(contextOf(config, logger)).connect();
       await requireStandby(config, destination);
       const revisions = await readRevisions(config, source, destination);
       const { state, text } = compareRevisions(revisions.source, revisions.destination);

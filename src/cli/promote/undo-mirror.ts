@@ -1,17 +1,17 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { required } from '../../base/util/required.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import type { Config } from '../../config/options.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { planUndo } from '../../mirror/rehearsal/plan.ts';
-import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { completeConfig } from '../options/load-config.ts';
-import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
 import { sourceOf } from '../sources.ts';
 import { inCurrentDirection } from '../stored-direction.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
 
 /** Runs `promote --undo` in this process. The service notices the result at the destination. */
 export async function undoMirror(
@@ -26,7 +26,7 @@ export async function undoMirror(
   const service = await readService();
   if (service?.phase === 'promoting')
     throw new SyncerError('PROMOTE_UNDER_WAY', 'wait until the promotion has opened the standby');
-  using client = await openDestinationClient(context);
+  using client = await destinationCluster(context).connect();
   const undo = await planUndo(context, client, sourceOf(config), signal);
   const method = {
     plan: undo?.plan,

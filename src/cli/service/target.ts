@@ -1,19 +1,18 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import type { Config } from '../../config/options.ts';
 import { usesStoredOptions } from '../../config/stored-options.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { readKnownClusters, withStoredDirection } from '../../replica/records/direction.ts';
 import { isAtEndpoints } from '../../replica/records/known-clusters.ts';
 import { openRunning } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { activeSwitchover } from '../../server/status/text/switchover-text.ts';
-import { ActiveInstance } from './active-instance.ts';
 import { settingsOf } from '../options/command-options.ts';
+import { ActiveInstance } from './active-instance.ts';
 
 /*
  * Finds the running etcd-syncer for a command that changes the roles of the clusters, and verifies
@@ -119,12 +118,12 @@ async function fetchDestinationId(config: Config, logger: Logger): Promise<strin
     return standby.clusterId.toString(16);
   try {
     const options = { deadlineMs: IDENTIFY_TIMEOUT_MS };
-    using client = await openDestinationClient(contextOf(config, logger), options);
+    using client = await destinationCluster(contextOf(config, logger)).connect(options);
     // A serializable read works without a quorum, and any user that replicates to this cluster may
     // read this key.
     const key = fromByteString(utf8ToByteString(config.checkpointPrefix));
     const request = { key, serializable: true, count_only: true };
-    const { header } = await tryEachEndpoint(config.destEndpoints, () => client.range(request));
+    const { header } = await client.range(request);
     return toId(header?.cluster_id).toString(16);
   } catch (error) {
     const { code, message } = toSyncerError(error);

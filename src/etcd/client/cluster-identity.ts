@@ -1,9 +1,10 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { Reader } from '../wire/cursor.ts';
+import type { ClientSide } from './grpc-errors.ts';
 
 /*
- * Used to check that a response comes from the source cluster. Its address may since have been
- * given to another cluster, whose data must not be replicated.
+ * Used to check that a response comes from the expected cluster. Its address may since have been
+ * given to another.
  */
 
 /**
@@ -21,9 +22,17 @@ export function clusterIdOf(response: Uint8Array): bigint {
   return !header.done && header.tag() === CLUSTER_ID_TAG ? header.uint64() : 0n;
 }
 
-export function clusterMismatch(endpoint: string, found: bigint, expected: bigint): SyncerError {
-  const text = `${endpoint} belongs to cluster ${found.toString(16)}, but the source is cluster ${expected.toString(16)}`;
-  return new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
+export function clusterMismatch(
+  endpoint: string,
+  found: bigint,
+  expected: bigint,
+  side: ClientSide = 'source',
+): SyncerError {
+  const text = `${endpoint} belongs to cluster ${found.toString(16)}, but the ${side} is cluster ${expected.toString(16)}`;
+  return new SyncerError(
+    side === 'source' ? 'SOURCE_CLUSTER_MISMATCH' : 'DEST_CHECKPOINT_FOREIGN',
+    text,
+  );
 }
 
 export function notEtcd(endpoint: string): SyncerError {

@@ -1,18 +1,19 @@
 import { type Client, Metadata, type ServiceError, status } from '@grpc/grpc-js';
-import type Long from 'long';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
-import { clusterIdOf, clusterMismatch, notEtcd } from './cluster-identity.ts';
+import { AuthToken, type TokenOptions } from './auth-token.ts';
+import { clusterIdOf, notEtcd } from './cluster-identity.ts';
 import type { ResponseCompression } from './compression.ts';
 import { EndpointPaths } from './endpoint-paths.ts';
+import { EndpointSelection, type EndpointSelector } from './endpoint-selection.ts';
 import { Endpoints, MAX_RECEIVE_BYTES, urlOf } from './endpoints.ts';
 import {
   type ClientSide,
   fromGrpcError,
-  isDeadlineExceeded,
   isEndpointFailure,
-  isEtcdError,
+  mayWorkElsewhere,
   sideCode,
 } from './grpc-errors.ts';
 import { Http2Calls } from './http2-calls.ts';
@@ -22,30 +23,31 @@ import { asBuffer, PreopenedCalls, type UnaryCallback } from './preopened-calls.
 import { isRead, type WriteGate } from './write-gate.ts';
 
 const DEADLINE_MS = 5_000;
+/** With less time left, a repeated read would only make a healthy endpoint look slow. */
+const MIN_REPEAT_MS = 100;
 const TXN = 'KV/Txn';
 const RANGE = 'KV/Range';
 export const HASH = 'Maintenance/Hash';
 /** The member reads its whole database before it responds. */
 const HASH_DEADLINE_MS = 120_000;
 
-export interface EtcdClientOptions {
+export interface EtcdClientOptions extends TokenOptions {
   /** In order of preference. */
   readonly endpoints: readonly string[];
   /** The endpoint to start at. Defaults to the first. */
-  readonly initialEndpoint?: string;
+  readonly initialEndpoint?: string | undefined;
+  /** Without it, the client trusts every endpoint. */
+  readonly selector?: EndpointSelector | undefined;
   /** Closed with the client. */
   readonly tls: TlsSource | undefined;
   /** True if `tls` belongs to another client, which closes it. */
   readonly sharesTls?: boolean;
-  readonly user: string | undefined;
-  readonly password: string | undefined;
-  /** A token from the same endpoint. A fenced cluster accepts it, but cannot issue another. */
-  readonly initialToken?: string | undefined;
-  /** Tried if the server rejects `user` and `password`. */
-  readonly otherLogin?: (() => Pick<EtcdClientOptions, 'user' | 'password'>) | undefined;
   /** Defaults to the destination. */
   readonly side?: ClientSide;
-  /** Deadline for each call. Defaults to DEADLINE_MS. */
+  /**
+   * How long a call waits for a cluster that does not respond, at all endpoints together. By default,
+   * a read that times out after DEADLINE_MS has as long again for the other endpoints.
+   */
   readonly deadlineMs?: number;
   /**
    * Opens the gRPC stream for the next transaction as soon as the previous one completes, which
@@ -60,8 +62,6 @@ export interface EtcdClientOptions {
   readonly usesHttp2?: boolean;
   /** With `usesHttp2`, decides whether ranges and watches are requested in gzip. */
   readonly compression?: ResponseCompression | undefined;
-  /** The source's cluster ID. A response from any other cluster fails with SOURCE_CLUSTER_MISMATCH. */
-  readonly clusterId?: bigint | undefined;
   /**
    * Under --ha, blocks writes once this etcd-syncer instance is no longer the active one. Checked
    * just before each mutating request is sent. Without a gate, all requests are allowed.
@@ -80,6 +80,19 @@ export interface Decoder<T> {
 /** The sizes of a call whose request or response may be large. */
 type LargeCall = Partial<Pick<GrpcRequest, 'maxBytes' | 'paddingBytes'>>;
 
+export interface CallOptions {
+  /** If given, the call always goes through Http2Calls. */
+  readonly large?: LargeCall | undefined;
+  /** Whether it may be sent to several endpoints. By default, that is true of the read-only methods. */
+  readonly isRepeatable?: boolean;
+}
+
+interface UnaryCall<T> extends CallOptions {
+  readonly method: string;
+  readonly message: Uint8Array;
+  readonly decoder: Decoder<T>;
+}
+
 export interface StreamListener {
   readonly onMessage: (message: Uint8Array) => void;
   /** Called once, with undefined if the server ended the stream cleanly. */
@@ -88,9 +101,14 @@ export interface StreamListener {
 
 /**
  * The base of EtcdClient. Carries calls to the source or the destination cluster: fails over
- * between endpoints, renews the auth token and enforces deadlines. It repeats a request only
- * if the server has not processed it: after a rejected token or a refused stream. Error codes are
- * written as DEST_*, and `sideCode` turns them into SOURCE_* for a client of the source.
+ * between endpoints, renews the auth token and enforces deadlines.
+ *
+ * A read that fails at one endpoint is repeated at the others. A write is sent once, to an endpoint
+ * that has just answered or is still connected. It is repeated only if the server has not processed
+ * it: after a rejected token or a refused stream.
+ *
+ * Error codes are written as DEST_*, and `sideCode` turns them into SOURCE_* for a client of the
+ * source.
  */
 export class EtcdConnection {
   /** Set it to false to call a member that has no leader. `txn` always requires one. */
@@ -98,26 +116,32 @@ export class EtcdConnection {
   readonly #options: EtcdClientOptions;
   readonly #endpoints: Endpoints;
   readonly #paths: EndpointPaths;
-  /** Empty while auth is disabled on the server. */
-  #token: string | undefined;
-  #authenticating: Promise<string> | undefined;
+  readonly #selection: EndpointSelection;
+  readonly #token: AuthToken;
   readonly #txns = new PreopenedCalls<pb.TxnResponse>(
     { path: pathOf(TXN), decode: bytes => pb.TxnResponse.decode(bytes) },
     metadataOf,
   );
   readonly #http2: Http2Calls;
   #isClosed = false;
-  #lastClusterId: Long | undefined;
+  #lastClusterId: bigint | undefined;
 
   constructor(options: EtcdClientOptions) {
     this.#options = options;
-    this.#token = options.initialToken;
+    this.#token = new AuthToken(options, (user, password) => this.#authenticate(user, password));
     this.#endpoints = new Endpoints(options.endpoints, options.tls);
     this.#endpoints.use(options.initialEndpoint ?? this.endpoint);
     this.#paths = new EndpointPaths({
       endpoints: this.#endpoints,
       tls: options.tls,
-      headers: () => headersOf(this.#token ?? '', true),
+      headers: () => headersOf(this.#token.value ?? '', true),
+    });
+    this.#selection = new EndpointSelection({
+      selector: options.selector,
+      endpoints: this.#endpoints,
+      side: this.side,
+      requiresLeader: () => this.requiresLeader,
+      onMoved: () => this.#paths.failedOver(),
     });
     this.#http2 = new Http2Calls(options.tls);
     options.tls?.onChange(this.#disconnect);
@@ -160,12 +184,13 @@ export class EtcdConnection {
    * and always with `usesHttp2`.
    */
   get clusterId(): bigint | undefined {
-    return this.#lastClusterId === undefined ? undefined : toId(this.#lastClusterId);
+    return this.#lastClusterId;
   }
 
   /** Closes the connections and stops watching the certificate files. */
   close(): void {
     this.#isClosed = true;
+    this.#selection.close();
     this.#paths.close();
     this.#disconnect();
     this.#options.tls?.offChange(this.#disconnect);
@@ -188,23 +213,21 @@ export class EtcdConnection {
    */
   txn(request: Uint8Array, deadlineFactor = 1, signal?: AbortSignal): Promise<pb.TxnResponse> {
     if (this.#options.usesHttp2 === true) return this.call(TXN, request, pb.TxnResponse);
-    return this.#withToken(token =>
-      this.#awaitResponse(TXN, callback => {
+    return this.#token.use(async token => {
+      if (this.#selection.isDue(this.#endpoints)) await this.#select(this.#budgetMs, [], signal);
+      const { endpoint } = this;
+      const response = await this.#awaitResponse<pb.TxnResponse>(TXN, callback => {
         const deadlineMs = deadlineFactor * this.#deadlineOrThrow(TXN);
-        this.#txns.take(this.#endpoints.client, token).send(
-          request,
-          deadlineMs,
-          (error, response) => {
-            this.#lastClusterId = response?.header?.cluster_id ?? this.#lastClusterId;
-            callback(error, response);
-            // Deferred so that other work runs first, above all the caller waiting for this
-            // response.
-            if (error === null) setImmediate(() => this.#preopenTxnStream(token));
-          },
-          signal,
-        );
-      }),
-    );
+        this.#txns.take(this.#endpoints.client, token).send(request, deadlineMs, callback, signal);
+      });
+      const clusterId = toId(response.header?.cluster_id);
+      const refusal = this.#checkCluster(clusterId, TXN, endpoint);
+      if (refusal !== undefined) throw refusal;
+      this.#lastClusterId = clusterId;
+      // Deferred so that other work runs first, above all the caller waiting for this response.
+      setImmediate(() => this.#preopenTxnStream(token));
+      return response;
+    });
   }
 
   /**
@@ -214,14 +237,14 @@ export class EtcdConnection {
   dropTokenAfter(error: ServiceError): boolean {
     // The method name goes only into the message, which is not used here.
     const refusal = fromGrpcError(error, 'stream', this.endpoint, this.side);
-    if (!this.#needsNewToken(refusal, this.#token ?? '')) return false;
-    this.#token = undefined;
+    if (!this.#token.isRejectedBy(refusal)) return false;
+    this.#token.drop();
     return true;
   }
 
   /** Makes the next call or stream authenticate again. */
   dropToken(): void {
-    this.#token = undefined;
+    this.#token.drop();
   }
 
   /**
@@ -229,8 +252,14 @@ export class EtcdConnection {
    * DEST_UNAUTHORISED if the credentials are rejected.
    */
   async isAuthEnabled(): Promise<boolean> {
-    this.#token = undefined;
-    return (await this.#currentToken()) !== '';
+    this.#token.drop();
+    return (await this.#token.current()) !== '';
+  }
+
+  /** Returns an endpoint of the cluster that responds, for requests that must reach one member. */
+  async selectEndpoint(): Promise<string> {
+    await this.#selectFor(this.#transportOf());
+    return this.endpoint;
   }
 
   /**
@@ -238,7 +267,8 @@ export class EtcdConnection {
    * and shares this client's certificates and, unless it has another user, its token.
    */
   protected optionsWith(overrides: Partial<EtcdClientOptions>): EtcdClientOptions {
-    const login = 'user' in overrides ? { otherLogin: undefined } : { initialToken: this.#token };
+    const login =
+      'user' in overrides ? { otherLogin: undefined } : { initialToken: this.#token.value };
     const shared = { initialEndpoint: this.endpoint, initialToken: undefined, sharesTls: true };
     return { ...this.#options, ...shared, ...login, ...overrides };
   }
@@ -248,7 +278,8 @@ export class EtcdConnection {
    * it.
    */
   protected async forStream(): Promise<{ readonly client: Client; readonly metadata: Metadata }> {
-    const metadata = metadataOf(await this.#currentToken(), this.requiresLeader);
+    const metadata = metadataOf(await this.#token.current(), this.requiresLeader);
+    await this.#selectFor(this.#endpoints);
     return { client: this.#endpoints.client, metadata };
   }
 
@@ -258,14 +289,15 @@ export class EtcdConnection {
     responses: Pick<GrpcRequest, 'maxBytes' | 'isGzip' | 'meter'>,
     listener: StreamListener,
   ): Promise<GrpcCall> {
-    const headers = headersOf(await this.#currentToken(), this.requiresLeader);
+    const headers = headersOf(await this.#token.current(), this.requiresLeader);
+    await this.#selectFor(this.#http2);
     // A stream has no deadline, so only the check matters.
     this.#deadlineOrThrow(method);
     const { endpoint } = this;
     let refusal: SyncerError | undefined;
     const checked: GrpcListener = {
       onMessage: message => {
-        refusal ??= this.#checkCluster(message, method, endpoint);
+        refusal ??= this.#checkCluster(clusterIdOf(message), method, endpoint);
         if (refusal === undefined) listener.onMessage(message);
         else call.cancel(status.CANCELLED, refusal.message);
       },
@@ -285,76 +317,77 @@ export class EtcdConnection {
     return call;
   }
 
-  /**
-   * Makes a unary call to the current endpoint.
-   *
-   * @param large if given, the call always goes through Http2Calls
-   */
+  /** Makes a unary call. */
   protected async call<T>(
-    method: string,
-    request: Uint8Array,
-    decoder: Decoder<T>,
-    large?: LargeCall,
-  ): Promise<T> {
-    const send = (token: string): Promise<T> =>
-      this.#callOnce(method, request, decoder, token, large);
-    const { compression } = this.#options;
-    try {
-      return await this.#withToken(send);
-    } catch (error) {
-      if (method !== RANGE || compression?.handleRefusal(error) !== true) throw error;
-      return await this.#withToken(send);
-    }
-  }
-
-  /**
-   * Runs `call` with the current token. If the token is rejected, renews it and retries once, which
-   * is safe because the rejected call had no effect.
-   */
-  async #withToken<T>(call: (token: string) => Promise<T>): Promise<T> {
-    const token = await this.#currentToken();
-    try {
-      return await call(token);
-    } catch (error) {
-      // A token contains the raft index at which it was issued, and the server waits until it has
-      // applied that index. A server that was restored from a backup has a new log and may wait
-      // forever. So request a new token after a timeout, and keep using the old one until it
-      // arrives.
-      if (isDeadlineExceeded(error) && this.#token === token)
-        this.#newToken().catch(() => undefined);
-      if (!this.#needsNewToken(error, token)) throw error;
-      // Another call may have renewed it in the meantime.
-      if (this.#token === token) this.#token = undefined;
-      return await call(await this.#currentToken());
-    }
-  }
-
-  /** @param token the token that the failed call was sent with */
-  #needsNewToken(error: unknown, token: string): boolean {
-    if (this.#options.user === undefined) return false;
-    return (
-      isEtcdError(error, 'invalid auth token') ||
-      isEtcdError(error, 'revision of auth store is old') ||
-      isEtcdError(error, 'revision in header is old') ||
-      // Auth has been enabled since the server reported it as disabled. Without a token, the server
-      // takes the user name from the client certificate, if there is one.
-      isEtcdError(error, 'user name is empty') ||
-      (token === '' && isEtcdError(error, 'permission denied'))
-    );
-  }
-
-  async #callOnce<T>(
     method: string,
     message: Uint8Array,
     decoder: Decoder<T>,
+    options: CallOptions = {},
+  ): Promise<T> {
+    const send = (token: string): Promise<T> =>
+      this.#callAnyEndpoint({ method, message, decoder, ...options }, token);
+    const { compression } = this.#options;
+    try {
+      return await this.#token.use(send);
+    } catch (error) {
+      if (method !== RANGE || compression?.handleRefusal(error) !== true) throw error;
+      return await this.#token.use(send);
+    }
+  }
+
+  /** Tries each endpoint at most once. If all fail, throws the error of the first that was called. */
+  async #callAnyEndpoint<T>(call: UnaryCall<T>, token: string): Promise<T> {
+    const { isRepeatable = isRead(call.method) } = call;
+    const transport = this.#transportOf(call.large);
+    const endMs = performance.now() + this.#budgetMs;
+    const remainingMs = (): number => Math.floor(endMs - performance.now());
+    const failed: string[] = [];
+    let firstError: unknown;
+    do {
+      if (this.#selection.isDue(transport))
+        await this.#select(remainingMs(), failed).catch(error =>
+          Promise.reject(firstError ?? error),
+        );
+      const { endpoint } = this;
+      try {
+        return await this.#callOnce(call, token, failed.length === 0 ? undefined : remainingMs());
+      } catch (error) {
+        if (!isRepeatable || !mayWorkElsewhere(error) || this.endpoint === endpoint) throw error;
+        firstError ??= error;
+        failed.push(endpoint);
+      }
+    } while (failed.length < this.#endpoints.all.length && remainingMs() > MIN_REPEAT_MS);
+    throw firstError;
+  }
+
+  get #budgetMs(): number {
+    return this.#options.deadlineMs ?? 2 * DEADLINE_MS;
+  }
+
+  #transportOf(large?: LargeCall): Http2Calls | Endpoints {
+    return this.#options.usesHttp2 === true || large !== undefined ? this.#http2 : this.#endpoints;
+  }
+
+  async #selectFor(transport: Http2Calls | Endpoints): Promise<void> {
+    if (this.#selection.isDue(transport)) await this.#select(this.#budgetMs);
+  }
+
+  #select(timeoutMs: number, failed: readonly string[] = [], signal?: AbortSignal): Promise<void> {
+    this.#endpoints.update(this.#options.endpoints);
+    const selecting = this.#selection.run(timeoutMs, failed);
+    return signal === undefined ? selecting : orAborted(selecting, signal);
+  }
+
+  async #callOnce<T>(
+    { method, message, decoder, large }: UnaryCall<T>,
     token: string,
-    large?: LargeCall,
+    maxMs = Number.POSITIVE_INFINITY,
   ): Promise<T> {
     const { endpoint } = this;
     const path = pathOf(method);
     const response = await this.#awaitResponse<Buffer>(method, callback => {
-      const timeoutMs = this.#deadlineOrThrow(method);
-      if (this.#options.usesHttp2 === true || large !== undefined) {
+      const timeoutMs = Math.min(this.#deadlineOrThrow(method), maxMs);
+      if (this.#transportOf(large) === this.#http2) {
         const limits = {
           maxBytes: MAX_RECEIVE_BYTES,
           ...large,
@@ -378,7 +411,7 @@ export class EtcdConnection {
       );
     });
     try {
-      const refusal = this.#checkCluster(response, method, endpoint);
+      const refusal = this.#checkCluster(clusterIdOf(response), method, endpoint);
       if (refusal !== undefined) throw refusal;
       return decoder.decode(response);
     } catch (error) {
@@ -388,23 +421,20 @@ export class EtcdConnection {
     }
   }
 
-  /**
-   * Returns an error if this is a source client and the response did not come from the source
-   * cluster.
-   */
-  #checkCluster(response: Uint8Array, method: string, endpoint: string): SyncerError | undefined {
-    if (this.side !== 'source') return undefined;
-    const found = clusterIdOf(response);
+  /** Returns an error, and leaves the endpoint, if a response did not come from the cluster. */
+  #checkCluster(clusterId: bigint, method: string, endpoint: string): SyncerError | undefined {
     // `etcd grpc-proxy` omits the ID from responses that it builds itself, but never from a Range
     // response.
-    if (found === 0n) return method === RANGE ? notEtcd(endpoint) : undefined;
-    const { clusterId = found } = this.#options;
-    return found === clusterId ? undefined : clusterMismatch(endpoint, found, clusterId);
+    if (clusterId === 0n)
+      return method === RANGE && this.side === 'source' ? notEtcd(endpoint) : undefined;
+    const refusal = this.#options.selector?.check(endpoint, clusterId);
+    if (refusal !== undefined) this.failOver(endpoint);
+    return refusal;
   }
 
   #preopenTxnStream(token: string): void {
-    if (this.#options.preopensTxnStream === true && !this.#isClosed)
-      this.#txns.open(this.#endpoints.client, token);
+    if (this.#options.preopensTxnStream !== true || this.#isClosed) return;
+    if (!this.#selection.isDue(this.#endpoints)) this.#txns.open(this.#endpoints.client, token);
   }
 
   /**
@@ -460,49 +490,10 @@ export class EtcdConnection {
     return (await tls.explain(urlOf(endpoint), new Error(failure.message))) ?? failure;
   }
 
-  #currentToken(): Promise<string> {
-    return this.#token === undefined ? this.#newToken() : Promise.resolve(this.#token);
-  }
-
-  /**
-   * Concurrent callers share one Authenticate call, because each costs the server a bcrypt
-   * comparison.
-   */
-  #newToken(): Promise<string> {
-    const { user, password } = this.#options;
-    if (user === undefined) return Promise.resolve('');
-    this.#authenticating ??= this.#authenticate(user, password ?? '')
-      .catch((error: unknown) => {
-        const isRejected = isEtcdError(error, 'authentication failed');
-        const other = isRejected ? this.#options.otherLogin?.() : undefined;
-        if (other?.user === undefined) throw error;
-        return this.#authenticate(other.user, other.password ?? '');
-      })
-      .then(token => {
-        this.#token = token;
-        return token;
-      })
-      .finally(() => {
-        this.#authenticating = undefined;
-      });
-    return this.#authenticating;
-  }
-
-  /** Returns a new token, or '' if auth is disabled on the server. */
   async #authenticate(name: string, password: string): Promise<string> {
-    const request = encode(pb.AuthenticateRequest, { name, password });
-    try {
-      const { token } = await this.#callOnce(
-        'Auth/Authenticate',
-        request,
-        pb.AuthenticateResponse,
-        '',
-      );
-      return token ?? '';
-    } catch (error) {
-      if (isEtcdError(error, 'authentication is not enabled')) return '';
-      throw error;
-    }
+    const message = encode(pb.AuthenticateRequest, { name, password });
+    const call = { method: 'Auth/Authenticate', message, decoder: pb.AuthenticateResponse };
+    return (await this.#callAnyEndpoint(call, '')).token ?? '';
   }
 
   /** Switches from a failed endpoint to the next one, unless another call has already done so. */
@@ -510,7 +501,9 @@ export class EtcdConnection {
     const wasCurrent = failed === this.endpoint;
     this.#endpoints.failOver(failed);
     this.#endpoints.update(this.#options.endpoints);
-    if (wasCurrent) this.#paths.failedOver();
+    if (!wasCurrent) return;
+    this.#selection.forget();
+    this.#paths.failedOver();
   }
 
   readonly #disconnect = (): void => {

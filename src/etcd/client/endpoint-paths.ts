@@ -1,9 +1,8 @@
 import type { ServiceError } from '@grpc/grpc-js';
-import { firstAnswering, PathReturn } from '../../base/net/paths.ts';
+import { PathReturn } from '../../base/net/paths.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { type Endpoints, urlOf } from './endpoints.ts';
-import { isEndpointFailure } from './grpc-errors.ts';
 import { Http2Calls } from './http2-calls.ts';
 import { toId } from './int64.ts';
 
@@ -32,16 +31,14 @@ interface Survey {
 }
 
 /**
- * Moves a client between the paths to its cluster. After a failover it skips the other endpoints of
- * a dead path, which would each cost a call its deadline. It returns to an earlier endpoint once that
- * is stable. A client on its first endpoint sends no probes.
+ * Returns a client to an earlier endpoint of its list, once the path to that is stable again. A
+ * client on its first endpoint sends no probes.
  */
 export class EndpointPaths {
   readonly #options: EndpointPathsOptions;
   readonly #pathReturn: PathReturn;
   readonly #probes = new Set<Http2Calls>();
   #survey: Survey | undefined;
-  #isSearching = false;
   #isClosed = false;
 
   constructor(options: EndpointPathsOptions) {
@@ -64,7 +61,6 @@ export class EndpointPaths {
     if (this.#isClosed) return;
     this.#survey = undefined;
     this.#pathReturn.restart();
-    if (this.#options.endpoints.all.length > 2 && !this.#isSearching) void this.#skipSilent();
   }
 
   close(): void {
@@ -86,21 +82,6 @@ export class EndpointPaths {
     if (this.#isClosed) return;
     this.#options.endpoints.use(endpoint);
     this.#pathReturn.restart();
-  }
-
-  async #skipSilent(): Promise<void> {
-    const { endpoints } = this.#options;
-    const { all, current } = endpoints;
-    const answers = (endpoint: string): Promise<unknown> =>
-      this.#listMembers(endpoint).catch((error: ServiceError) => {
-        if (error.details === undefined || isEndpointFailure(error)) throw error;
-      });
-    this.#isSearching = true;
-    // The last in this order has just failed. If none answers, the client's own calls report that.
-    const others = [...all.slice(all.indexOf(current)), ...this.#earlier].slice(0, -1);
-    const found = await firstAnswering(others, answers).catch(() => current);
-    this.#isSearching = false;
-    if (found !== current && endpoints.current === current) this.#use(found);
   }
 
   /** Rejects unless `endpoint` has a leader, and is of the same cluster as the one in use. */

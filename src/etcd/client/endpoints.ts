@@ -57,6 +57,17 @@ export class Endpoints {
     return this.#endpoints[this.#current] ?? '';
   }
 
+  /** All endpoints, beginning with the one in use. */
+  get inTurn(): readonly string[] {
+    return [...this.#endpoints.slice(this.#current), ...this.#endpoints.slice(0, this.#current)];
+  }
+
+  /** False if the next call there would open a connection. */
+  isConnectedTo(endpoint: string): boolean {
+    const channel = this.#clients[this.#endpoints.indexOf(endpoint)]?.getChannel();
+    return channel?.getConnectivityState(false) === connectivityState.READY;
+  }
+
   /** The client for the current endpoint, connected on first use. */
   get client(): Client {
     const client = this.#clients[this.#current] ?? this.#connect(this.current);
@@ -96,7 +107,7 @@ export class Endpoints {
   #closeCurrent(): void {
     const client = this.#clients[this.#current];
     if (client === undefined) return;
-    const isReady = client.getChannel().getConnectivityState(false) === connectivityState.READY;
+    const isReady = this.isConnectedTo(this.current);
     const ageMs = performance.now() - (this.#createdMs[this.#current] ?? 0);
     if (ageMs < (isReady ? RECONNECT_MS : CONNECT_MS)) return;
     client.close();

@@ -17,8 +17,8 @@ import { toBigInt, toId, toLong, toNumber } from './int64.ts';
 
 /*
  * The v3 client, used for both the source and the destination. See connection.ts for how calls
- * reach a server, and grpc-errors.ts for how etcd's errors map to error codes. Callers are
- * responsible for retries.
+ * reach a server, and grpc-errors.ts for how etcd's errors map to error codes. Clients come
+ * from src/clusters.
  */
 
 /** etcd sends 32 KiB at a time. */
@@ -26,6 +26,8 @@ const MAX_SNAPSHOT_MESSAGE_BYTES = 4 * 1024 * 1024;
 /** Field 2 of RangeRequest, with a length. */
 const RANGE_END_TAG = 0x12;
 const AS_BYTES: Decoder<Uint8Array> = { decode: bytes => bytes };
+/** For a request that only reads, although its method could do more. */
+const READ_ONLY = { isRepeatable: true };
 
 /** A generated request type with some of its 64-bit fields replaced: the client converts them to Long. */
 type WithFields<Request, Fields> = Omit<Request, keyof Fields> & Fields;
@@ -91,8 +93,12 @@ export class EtcdClient extends EtcdConnection {
    * Returns a client of one endpoint whose calls and streams share one new connection, and
    * so reach the same member even behind a load balancer. Close it before this client.
    */
-  onNewConnection(initialEndpoint: string = this.endpoint): EtcdClient {
-    const options = this.optionsWith({ usesHttp2: true, compression: undefined, initialEndpoint });
+  onNewConnection(endpoint: string): EtcdClient {
+    const options = this.optionsWith({
+      usesHttp2: true,
+      compression: undefined,
+      endpoints: [endpoint],
+    });
     const client = new EtcdClient(options);
     client.requiresLeader = this.requiresLeader;
     return client;
@@ -119,25 +125,25 @@ export class EtcdClient extends EtcdConnection {
    */
   range(request: RangeRequest): Promise<pb.RangeResponse> {
     const large = request.limit === undefined ? undefined : { maxBytes: MAX_RECEIVE_BYTES };
-    return this.call('KV/Range', encodeRange(request), pb.RangeResponse, large);
+    return this.call('KV/Range', encodeRange(request), pb.RangeResponse, { large });
   }
 
   /** Reads single keys in one transaction. */
   readKeys(keys: readonly ByteString[]): Promise<pb.TxnRangesResponse> {
     const success = keys.map(key => ({ request_range: { key: fromByteString(key) } }));
-    return this.call('KV/Txn', encode(pb.TxnRequest, { success }), pb.TxnRangesResponse);
+    return this.call('KV/Txn', encode(pb.TxnRequest, { success }), pb.TxnRangesResponse, READ_ONLY);
   }
 
   /** A RangeResponse as undecoded bytes, for callers that read all keys. */
   rangeBytes(request: RangeRequest, maxBytes?: number): Promise<Uint8Array> {
     const large = maxBytes === undefined ? undefined : { maxBytes };
-    return this.call('KV/Range', encodeRange(request), AS_BYTES, large);
+    return this.call('KV/Range', encodeRange(request), AS_BYTES, { large });
   }
 
-  /** Sends a range request without a key, whose `range_end` is this many zeros. */
+  /** Sends a range request without a key, whose `range_end` is this many zeros. It is too large to repeat. */
   async paddedRange(paddingBytes: number): Promise<void> {
     const head = new Writer().uint(RANGE_END_TAG).uint(paddingBytes).finish();
-    await this.call('KV/Range', head, AS_BYTES, { paddingBytes });
+    await this.call('KV/Range', head, AS_BYTES, { large: { paddingBytes }, isRepeatable: false });
   }
 
   deleteRange(request: pb.DeleteRangeRequest.$Properties): Promise<pb.DeleteRangeResponse> {
@@ -257,7 +263,10 @@ export class EtcdClient extends EtcdConnection {
    */
   async requireRoot(): Promise<void> {
     const request = new Writer().uintField(1, Number.MAX_SAFE_INTEGER).finish();
-    await ignoreEtcdError('future revision', this.call('Maintenance/HashKV', request, AS_BYTES));
+    await ignoreEtcdError(
+      'future revision',
+      this.call('Maintenance/HashKV', request, AS_BYTES, READ_ONLY),
+    );
   }
 
   /** Makes the member read its database into the page cache. Unlike HashKV, it blocks no writes. */

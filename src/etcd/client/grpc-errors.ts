@@ -78,6 +78,11 @@ export function isEndpointFailure(error: ServiceError): boolean {
   );
 }
 
+/** An endpoint that is down, or has an expired certificate, says nothing about the others. */
+export function mayWorkElsewhere(error: unknown): boolean {
+  return error instanceof SyncerError && /_UNREACHABLE$|^TLS_/.test(error.code);
+}
+
 /** Returns true if the server's error contains this text. */
 export function isEtcdError(error: unknown, text: string): boolean {
   return error instanceof SyncerError && String(error.details.etcd ?? '').includes(text);

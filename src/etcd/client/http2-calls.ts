@@ -53,6 +53,11 @@ export class Http2Calls {
     this.#tls = tls;
   }
 
+  /** False if the next call there would open the first connection. */
+  isConnectedTo(endpoint: string): boolean {
+    return endpoint === this.#endpoint && this.#pool.some(each => each.connection.acceptsCalls);
+  }
+
   /** Makes a unary call. */
   send(endpoint: string, request: UnaryRequest, callback: UnaryCallback<Buffer>): void {
     let pooled = this.#forUnary(endpoint);

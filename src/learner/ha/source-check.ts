@@ -3,10 +3,9 @@ import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { repeat } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
-import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
+import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 
 const CHECK_MS = 2_000;
 
@@ -40,8 +39,7 @@ export class SourceCheck {
     if (performance.now() < this.#retryMs) return;
     const { config, errors } = this.#context;
     const key = utf8ToByteString(config.checkpointPrefix);
-    const reading = tryEachEndpoint(client.endpoints, () => readHeader(client, key));
-    const failure = await reading.then(() => undefined, toSyncerError);
+    const failure = await readHeader(client, key).then(() => undefined, toSyncerError);
     if (signal.aborted) return;
     if (failure !== undefined && isSourceAccessDenied(failure.code)) {
       this.#retryMs = performance.now() + LOGIN_RETRY_MS;

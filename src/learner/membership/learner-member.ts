@@ -6,7 +6,6 @@ import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { type ClusterView, discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -111,10 +110,8 @@ async function dropStaleViews(
     ownMember(members, advertiseUrls)?.id;
   const doAgree = new Set(views.map(learnerIn)).size === 1;
   if (doAgree || source === undefined || memberId !== undefined) return views;
-  const current = await tryEachEndpoint(source.endpoints, async () => {
-    await untilMembersAreCurrent(options);
-    return await listMembers(source);
-  }).catch((error: unknown) => {
+  const listing = untilMembersAreCurrent(options).then(() => listMembers(source));
+  const current = await listing.catch((error: unknown) => {
     logger.info({ reason: errorText(error) }, "could not read the source's current members");
     return undefined;
   });
@@ -262,7 +259,7 @@ export async function peersOf({
     );
   }
   try {
-    const { members } = await tryEachEndpoint(source.endpoints, () => source.memberList());
+    const { members } = await source.memberList();
     const urls = (members ?? []).flatMap(member =>
       member.isLearner === true ? [] : (member.peerURLs ?? []),
     );

@@ -1,7 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
 import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { requireReachableMember } from './join-source.ts';
@@ -30,10 +29,7 @@ export async function removeMovedLearner(
   const hasAll = ({ peerUrls }: Pick<Member, 'peerUrls'>): boolean =>
     advertiseUrls.every(url => hasUrl(peerUrls, url));
   if (!join || source === undefined || hasAll(stored)) return;
-  const listing = tryEachEndpoint(source.endpoints, async () => {
-    await untilMembersAreCurrent(options);
-    return await listMembers(source);
-  });
+  const listing = untilMembersAreCurrent(options).then(() => listMembers(source));
   const { clusterId, members } = await orAborted(listing, signal);
   // A grpc-proxy lists only itself, with cluster ID 0.
   if (clusterId === 0n) return;

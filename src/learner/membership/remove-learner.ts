@@ -2,11 +2,10 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
-import { openSourceClient } from '../../config/source-client.ts';
-import { toId, toNumber } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import type { Identity } from '../../storage/data-dir/identity.ts';
 import { removeMember } from './source-members.ts';
 
@@ -50,18 +49,10 @@ export async function removeLearner(
   context: Context,
   { clusterId, memberId }: Pick<Identity, 'clusterId' | 'memberId'>,
 ): Promise<LearnerRemoval> {
-  using client = await openSourceClient(context);
-  const { endpoints } = client;
-  const wasMember = await tryEachEndpoint(endpoints, () => removeMember(client, memberId));
-  const { header } = await tryEachEndpoint(endpoints, () => client.status());
-  const actualClusterId = toId(header?.cluster_id);
-  if (actualClusterId === clusterId) return { wasMember, revision: toNumber(header?.revision) };
-  // The wrong cluster also answers "member not found", while the learner still exists in the right
-  // one.
-  throw new SyncerError(
-    'SOURCE_CLUSTER_MISMATCH',
-    `the learner belongs to cluster ${clusterId.toString(16)}, but --source-endpoints lead to cluster ${actualClusterId.toString(16)}`,
-  );
+  using client = await sourceCluster(context).connect({ clusterId });
+  const wasMember = await removeMember(client, memberId);
+  const { header } = await client.status();
+  return { wasMember, revision: toNumber(header?.revision) };
 }
 
 /** Removes a learner that cannot be resumed, so that a new one can be added. Retries indefinitely. */

@@ -1,9 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { IdentifiedSource } from '../../base/model/source-identity.ts';
 import { type TlsErrorHandler, TlsSource } from '../../base/tls/tls.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf } from '../../config/load.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
@@ -38,7 +38,7 @@ export async function openSource(
     for (const part of opened) part.close();
   };
   const openClient = async (endpoints?: readonly string[]): Promise<EtcdClient> => {
-    const client = await openSourceClient(context, {
+    const client = await sourceCluster(context).connect({
       ...(endpoints && { endpoints }),
       onTlsError,
     });
@@ -100,7 +100,7 @@ export async function requireSourceLeader(context: Context): Promise<void> {
   let failure: unknown = new SyncerError('SOURCE_UNREACHABLE', 'the source has no leader');
   const peersAt = async (endpoint: string): Promise<readonly string[]> => {
     try {
-      using client = await openSourceClient(context, { endpoints: [endpoint] });
+      using client = await sourceCluster(context).connect({ endpoints: [endpoint] });
       const { leader } = await client.status();
       if (leader?.isZero() === false) return await peersOf({ source: client, sourcePeers });
     } catch (error) {

@@ -13,7 +13,6 @@ import type { TransferPolicy } from '../../download/transfer-policy.ts';
 import { TransferProgress } from '../../download/transfer-progress.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import type { Progress } from '../../server/status/fields/phase.ts';
 import type { SnapshotTransfer } from '../../transport/types.ts';
@@ -168,8 +167,8 @@ export class GzipShortcut {
     const { sizes, dir, policy } = this.#options;
     const client = this.#requireClient();
     if (policy.compression === 'on') return saveGzipSnapshot;
-    const status = tryEachEndpoint(client.endpoints, () => client.status());
-    if (toNumber((await orAborted(status, signal)).dbSize) < MIN_DATABASE_BYTES) return undefined;
+    const { dbSize } = await orAborted(client.status(), signal);
+    if (toNumber(dbSize) < MIN_DATABASE_BYTES) return undefined;
     // The leader's appends cannot be slowed down.
     if (policy.limiter !== undefined) return saveSnapshot;
     return (await probeLink({ client, sizes, dir, policy, signal })) ? saveGzipSnapshot : undefined;
@@ -188,8 +187,7 @@ export class GzipShortcut {
     const { sizes, dir, policy, intake } = this.#options;
     const client = this.#requireClient();
     // The list is linearizable, so the member has then applied all that the leader's offer covers.
-    const listing = tryEachEndpoint(client.endpoints, () => listMembers(client));
-    const { members } = await orAborted(listing, signal);
+    const { members } = await orAborted(listMembers(client), signal);
     policy.logger.info("downloading a snapshot in place of the leader's transfer");
     const progress = new TransferProgress();
     this.#download = progress;

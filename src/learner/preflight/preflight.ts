@@ -2,7 +2,6 @@ import { collectFindings, type Finding } from '../../base/errors/finding.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { peerFilesOf } from '../../config/load.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
-import { findWorkingEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
 import { checkSnapshotSpace } from '../../preflight/host.ts';
 import { checkMembers, checkV2Keys } from '../../preflight/members.ts';
@@ -76,7 +75,6 @@ async function* checkSourceCluster(
   const learnerFinding = checkLearner(config, cluster);
   yield learnerFinding;
   yield* await collectFindings('data directory', () => checkDataDirIdentity(config, cluster));
-  if (source.client !== undefined) await findWorkingEndpoint(source.client);
   yield* await collectFindings('source rights', () =>
     checkSourcePermissions(config, source.client),
   );

@@ -6,8 +6,8 @@ import { configurationOf } from '../../base/model/configuration.ts';
 import type { Position } from '../../base/model/position.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import { clusterIdOfSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { httpOptionsOf } from '../../server/admin-client.ts';
@@ -155,7 +155,7 @@ export class Bootstrap {
       config.logMaxSize,
       () => undefined,
     );
-    const client = await openDestinationClient(this.#options);
+    const client = await destinationCluster(this.#options).connect();
     try {
       const report = this.#options.dryRun
         ? await this.#preview(client, clusterId, storage, pending)

@@ -5,10 +5,10 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { checkpointKey, encodeCheckpoint, filterHash } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { loadLogin } from '../../config/load.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
@@ -18,7 +18,6 @@ import {
   type VerifiedSnapshot,
   verifySnapshotFile,
 } from '../../download/verified-snapshot.ts';
-import { findWorkingEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import type { Progress } from '../../server/status/fields/phase.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
@@ -133,8 +132,7 @@ export class NewStandby {
    */
   async #download({ snapshots }: Storage): Promise<VerifiedSnapshot> {
     const { logger } = this.#options;
-    using client = await openSourceClient(this.#options);
-    await findWorkingEndpoint(client);
+    using client = await sourceCluster(this.#options).connect();
     const sizes = await DatabaseSizes.open(this.#options);
     try {
       this.#progress.start('saving', 0, 0);

@@ -8,7 +8,6 @@ import { Condition } from '../../base/util/condition.ts';
 import { type Percentiles, percentilesOf } from '../../base/util/percentiles.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys, keysUnder } from '../../etcd/client/prefix.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import type { ProbedSource } from './probed-source.ts';
 
@@ -29,8 +28,6 @@ const VALUE = Buffer.from('etcd-syncer probe');
 interface ProbeOptions {
   readonly source: ProbedSource;
   readonly destination: EtcdClient;
-  /** Endpoints of the destination's client. */
-  readonly destEndpoints: readonly string[];
   readonly filter: KeyFilter;
   /**
    * The key prefix at the source. Each run appends a random name and writes its keys under that.
@@ -98,10 +95,9 @@ class ProbeRun {
   }
 
   async run(): Promise<ProbeReport> {
-    const { source, destination, destEndpoints } = this.#options;
-    // The watch has no deadline and does not fail over, so first move the client to an endpoint
-    // that responds.
-    await tryEachEndpoint(destEndpoints, () => this.#isEmpty());
+    const { source, destination } = this.#options;
+    // The watch has no deadline, so it would not report a destination that does not respond.
+    await this.#isEmpty();
     const arrivals = await ArrivalWatch.open(
       destination,
       this.#destinationPrefix,

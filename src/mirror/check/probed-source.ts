@@ -1,6 +1,5 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 
 /**
  * The test writes that the `probe` command makes at a source, in order to time their arrival at the
@@ -22,20 +21,15 @@ export interface ProbedSource {
 /** Writes probe keys to an etcd source, all bound to one lease. */
 export class ProbedEtcd implements ProbedSource {
   readonly #client: EtcdClient;
-  readonly #endpoints: readonly string[];
   #lease = 0n;
 
-  /** @param endpoints the client's endpoints */
-  constructor(client: EtcdClient, endpoints: readonly string[]) {
+  constructor(client: EtcdClient) {
     this.#client = client;
-    this.#endpoints = endpoints;
   }
 
   async begin(_: ByteString, seconds: number): Promise<void> {
     // If the response to a grant is lost, that lease has no keys and simply expires.
-    const { id } = await tryEachEndpoint(this.#endpoints, () =>
-      this.#client.leaseGrant(0n, seconds),
-    );
+    const { id } = await this.#client.leaseGrant(0n, seconds);
     this.#lease = id;
   }
 

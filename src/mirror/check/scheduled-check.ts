@@ -3,9 +3,8 @@ import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Metrics } from '../../base/metrics.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { RunContext } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import type { CheckStatus } from '../../server/status/status.ts';
 import { Check, defaultCheckOptions } from './check.ts';
 import { type CheckReport, resultOf, STALE_MESSAGE } from './report.ts';
@@ -66,9 +65,9 @@ export class ScheduledCheck {
     const { config, logger, metrics, errors } = context;
     if (config.checkInterval === 0) return undefined;
     // Checks have their own clients: a slow read must not make the writer fail over to another endpoint.
-    const source = await openSourceClient(context, { usesHttp2: true });
+    const source = await sourceCluster(context).connect({ usesHttp2: true });
     try {
-      const destination = await openDestinationClient(context);
+      const destination = await destinationCluster(context).connect();
       return new ScheduledCheck({
         isReplicating: options.isReplicating,
         metrics,

@@ -51,7 +51,8 @@ export async function checkNewSource(
   signal: AbortSignal,
 ): Promise<readonly Finding[]> {
   return await collectFindings('promoted cluster', async () => {
-    const unused = new DataDir(reverse.config.dataDir.failbackFolder(new Date()));
+    const { dataDir } = reverse.config;
+    const unused = new DataDir(dataDir.failbackFolder(new Date()), dataDir.root);
     const config = { ...reverse.config, dataDir: unused };
     requireMirrorOptions(config);
     requireListenerCertificates(config);

@@ -1,13 +1,11 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { Cluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { Sides } from './plan.ts';
 
-/** Per endpoint, so that a member that is down does not hold up the others. */
+/** Short, because one of the clusters may be lost. */
 const LIMITS = { deadlineMs: 2_000 };
 
 export function opposite({ source, destination }: Sides): Sides {
@@ -24,15 +22,16 @@ export class ClusterReader implements Disposable {
   }
 
   async client(side: keyof Sides): Promise<EtcdClient> {
-    const open = side === 'source' ? openSourceClient : openDestinationClient;
-    this.#clients[side] ??= await open(this.#context, LIMITS);
+    this.#clients[side] ??= await new Cluster(
+      side === 'source' ? side : 'dest',
+      this.#context,
+    ).connect(LIMITS);
     return this.#clients[side];
   }
 
   async read(side: keyof Sides): Promise<ClusterCheckpoints> {
     const client = await this.client(side);
-    const read = () => readClusterCheckpoints(client, this.#context.config.checkpointPrefix);
-    return await tryEachEndpoint(client.endpoints, read);
+    return await readClusterCheckpoints(client, this.#context.config.checkpointPrefix);
   }
 
   async readIfReachable(side: keyof Sides): Promise<ClusterCheckpoints | undefined> {

@@ -7,7 +7,7 @@ import { retry } from '../../base/util/retry.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { type ClusterCheckpoints, isActive } from '../../checkpoint/upstream.ts';
 import type { Config } from '../../config/options.ts';
-import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
+import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { Status } from '../../server/status/status.ts';
 import { emptyDataDir, FormerState } from '../../storage/data-dir/former-state.ts';

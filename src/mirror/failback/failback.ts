@@ -8,7 +8,6 @@ import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoin
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { saveOldSource } from '../../old-source/save.ts';
@@ -171,8 +170,7 @@ export async function readProgress(
   pair: Pair,
 ): Promise<'waiting' | 'seeding' | 'done' | 'aborted'> {
   const { client } = pair.old;
-  const read = () => readCheckpoint(client, reverseKeys(pair).checkpoint);
-  const { checkpoint } = await tryEachEndpoint(client.endpoints, read);
+  const { checkpoint } = await readCheckpoint(client, reverseKeys(pair).checkpoint);
   if (checkpoint === undefined || checkpoint.promoted !== undefined) return 'aborted';
   if (checkpoint.writer === FAILBACK_WRITER) return 'waiting';
   return checkpoint.savedRevision === undefined ? 'done' : 'seeding';

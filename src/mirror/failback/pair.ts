@@ -1,9 +1,7 @@
 import { type ClusterCheckpoints, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { checkpointBetween, findReversal, hasReplaced } from './plan.ts';
 import { reverseConfig } from './reverse-options.ts';
 
@@ -24,8 +22,8 @@ export interface Pair {
 
 /** Connects to both clusters. Their checkpoints tell which is the old source, in either order of the options. */
 export async function withPair<T>(context: Context, work: (pair: Pair) => Promise<T>): Promise<T> {
-  using sourceClient = await openSourceClient(context);
-  using destinationClient = await openDestinationClient(context);
+  using sourceClient = await sourceCluster(context).connect();
+  using destinationClient = await destinationCluster(context).connect();
   const source = await readCluster(sourceClient, context);
   const destination = await readCluster(destinationClient, context);
   const opposite = { ...context, config: reverseConfig(context.config) };
@@ -39,6 +37,5 @@ export async function withPair<T>(context: Context, work: (pair: Pair) => Promis
 }
 
 async function readCluster(client: EtcdClient, { config }: Context): Promise<Cluster> {
-  const read = () => readClusterCheckpoints(client, config.checkpointPrefix);
-  return { ...(await tryEachEndpoint(client.endpoints, read)), client };
+  return { ...(await readClusterCheckpoints(client, config.checkpointPrefix)), client };
 }

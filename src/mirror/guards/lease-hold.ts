@@ -5,11 +5,10 @@ import { pause, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
@@ -120,7 +119,7 @@ export class LeaseHold {
     const { config, logger } = this.#options;
     try {
       const limits = { deadlineMs: DEADLINE_MS };
-      using client = await openDestinationClient(this.#options, limits);
+      using client = await destinationCluster(this.#options).connect(limits);
       // Lost leases need no handling here: they are restored when replication resumes, or by a
       // promotion.
       const keeper = new LeaseKeeper(client, config.leaseTtlFloor, logger, () => undefined);
@@ -138,8 +137,7 @@ export class LeaseHold {
   async #readCheckpoint(client: EtcdClient): Promise<Checkpoint | undefined> {
     const { config, clusterId } = this.#options;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
-    const read = () => readCheckpoint(client, key);
-    return (await tryEachEndpoint(config.destEndpoints, read)).checkpoint;
+    return (await readCheckpoint(client, key)).checkpoint;
   }
 
   /**

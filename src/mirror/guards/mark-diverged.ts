@@ -2,8 +2,8 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
 import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpoint/checkpoint.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import { validateHistory } from '../writer/validate-checkpoint.ts';
 
 /** How long to retry while the destination is unreachable or the checkpoint keeps changing. */
@@ -23,7 +23,7 @@ export async function markDiverged(
   { clusterId, reason }: { readonly clusterId: bigint; readonly reason: string },
 ): Promise<void> {
   const { config, logger } = context;
-  using client = await openDestinationClient(context, {
+  using client = await destinationCluster(context).connect({
     deadlineMs: DEADLINE_MS,
   });
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);

@@ -2,9 +2,8 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 
 /** A timeout is harmless: the checkpoint is validated again before anything is written. */
 const DEADLINE_MS = 2_000;
@@ -37,20 +36,33 @@ export async function readCheckpointEarly(
   return found;
 }
 
+/** Records which clusters the endpoints stand for, once a checkpoint ties the two together. */
+export async function confirmPair(
+  context: Context,
+  sourceId: bigint,
+  destinationId: bigint | undefined,
+): Promise<void> {
+  await Promise.all([
+    sourceCluster(context).confirm(sourceId),
+    destinationCluster(context).confirm(destinationId),
+  ]);
+}
+
 async function readIfReachable(
   context: Context,
   clusterId: bigint,
 ): Promise<Checkpoint | undefined> {
   const { config, logger } = context;
   const limits = { deadlineMs: DEADLINE_MS };
-  using client = await openDestinationClient(context, limits);
+  using client = await destinationCluster(context).connect(limits);
   try {
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
-    const read = () => readCheckpoint(client, key);
-    return (await tryEachEndpoint(config.destEndpoints, read)).checkpoint;
+    const { checkpoint, answeredBy } = await readCheckpoint(client, key);
+    if (checkpoint !== undefined) await confirmPair(context, clusterId, answeredBy);
+    return checkpoint;
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    if (code === 'DEST_CHECKPOINT_FORMAT') throw error;
+    if (code === 'DEST_CHECKPOINT_FORMAT' || code === 'CONFIG_INVALID') throw error;
     logger.debug({ code, reason: message }, 'could not read the checkpoint before starting');
     return undefined;
   }

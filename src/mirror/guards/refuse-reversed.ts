@@ -5,10 +5,8 @@ import {
   pairReversedError,
   readClusterCheckpoints,
 } from '../../checkpoint/upstream.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
-import { openSourceClient } from '../../config/source-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 
 /*
  * Refuses to start if writes to the destination would be replicated back to the source. Every
@@ -43,17 +41,17 @@ export function isFailback(
  */
 export async function refuseReversed(context: Context): Promise<SyncerError | undefined> {
   const { config, logger } = context;
-  const { sourceEndpoints, destEndpoints, checkpointPrefix } = config;
+  const { sourceEndpoints, checkpointPrefix } = config;
   // Without client endpoints the source cannot be queried. With --dest-is-clone, the destination
   // shares its cluster ID with a cluster earlier in the chain, which would look like a loop.
   if (sourceEndpoints.length === 0 || config.destIsClone) return undefined;
   const limits = { deadlineMs: DEADLINE_MS };
-  using source = await openSourceClient(context, limits);
-  using destination = await openDestinationClient(context, limits);
+  using source = await sourceCluster(context).connect(limits);
+  using destination = await destinationCluster(context).connect(limits);
   try {
     const [atSource, atDestination] = await Promise.all([
-      tryEachEndpoint(sourceEndpoints, () => readClusterCheckpoints(source, checkpointPrefix)),
-      tryEachEndpoint(destEndpoints, () => readClusterCheckpoints(destination, checkpointPrefix)),
+      readClusterCheckpoints(source, checkpointPrefix),
+      readClusterCheckpoints(destination, checkpointPrefix),
     ]);
     const loop = findLoop(atSource.checkpoints, atDestination.clusterId);
     if (loop === undefined || isFailback(atSource, atDestination)) return undefined;

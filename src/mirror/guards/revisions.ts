@@ -59,7 +59,7 @@ interface Revisions {
   readonly destination: number;
 }
 
-type SourceClient = Pick<EtcdClient, 'range' | 'txnOf'>;
+type SourceClient = Pick<EtcdClient, 'range' | 'readKeys'>;
 
 /**
  * Reads the revisions of both clusters. If the source is unreachable, its revision is taken from
@@ -86,7 +86,7 @@ async function revisionOf(source: SourceClient, checkpointPrefix: string): Promi
   } catch (error) {
     if (!isSourceAccessDenied(toSyncerError(error).code)) throw error;
     // An empty transaction needs no permission. etcd serves it as a read, without a raft entry.
-    return toNumber((await source.txnOf({})).header?.revision);
+    return toNumber((await source.readKeys([])).header?.revision);
   }
 }
 

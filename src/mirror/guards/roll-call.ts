@@ -5,8 +5,8 @@ import { type ByteString, fromByteString, utf8ToByteString } from '../../base/mo
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
@@ -68,7 +68,7 @@ async function poll(context: Context, signal: AbortSignal): Promise<void> {
       await pause(delayMs, signal);
       clusterId ??= await context.config.dataDir.clusterId();
       if (clusterId === undefined) continue;
-      client ??= await openDestinationClient(context);
+      client ??= await destinationCluster(context).connect();
       await orAborted(answer(client, clusterId, context), signal);
       delayMs = POLL_MS;
     } catch (error) {

@@ -4,7 +4,7 @@ import { repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { findClusterId } from '../../server/find-cluster-id.ts';
@@ -62,7 +62,7 @@ export class Election {
 
   async enter(): Promise<void> {
     const { config, errors } = this.#context;
-    const client = await openDestinationClient(this.#context, {
+    const client = await destinationCluster(this.#context).connect({
       deadlineMs: Math.max(MIN_DEADLINE_MS, (config.haLeaseTtl * 1_000) / 3),
       onTlsError: error => errors.record(error),
     });

@@ -209,8 +209,8 @@ export class Leadership implements WriteGate {
       if (performance.now() - this.#sentAtMs <= stallMs) return;
       this.#onStreamEnd(this.#stream);
     }
-    this.#endpoint = client.endpoint;
     const stream = await client.keepAlive();
+    this.#endpoint = client.endpoint;
     stream.on('data', (response: pb.LeaseKeepAliveResponse) => this.#onResponse(stream, response));
     stream.on('error', (error: ServiceError) => this.#onStreamEnd(stream, error));
     stream.on('end', () => this.#onStreamEnd(stream));

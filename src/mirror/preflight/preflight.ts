@@ -1,12 +1,10 @@
 import { collectFindings, type Finding, ok, unknown } from '../../base/errors/finding.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { tlsFilesOf } from '../../config/load.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import { findWorkingEndpoint, tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
 import { hostPreflight } from '../../preflight/host.ts';
 import { checkMembers } from '../../preflight/members.ts';
@@ -42,8 +40,8 @@ export async function* mirrorPreflight(
   if (config.source !== 'zookeeper') yield* await checkOneCluster('source', options);
   yield* await checkOneCluster('dest', options);
   const hasSourceEndpoints = config.sourceEndpoints.length > 0;
-  const source = hasSourceEndpoints ? await openSourceClient(options) : undefined;
-  const destination = await openDestinationClient(options);
+  const source = hasSourceEndpoints ? await sourceCluster(options).connect() : undefined;
+  const destination = await destinationCluster(options).connect();
   const destTls = await TlsSource.open(tlsFilesOf('dest', config), logger);
   const close = (): void => {
     source?.close();
@@ -53,7 +51,6 @@ export async function* mirrorPreflight(
   // Closing the clients fails the requests in flight immediately.
   signal.addEventListener('abort', close);
   try {
-    if (source !== undefined && identity !== undefined) await findWorkingEndpoint(source);
     // Skipped in `run`, which checks the prefixes against its local copy of the source instead.
     if (options.isStandalone && identity !== undefined && config.source !== 'zookeeper') {
       yield* await collectFindings('prefixes', () =>
@@ -94,7 +91,6 @@ async function* checkDestination(
     yield unknown('destination', 'remaining checks skipped: the destination is unreachable');
     return;
   }
-  await findWorkingEndpoint(destination);
   yield* await collectFindings('destination certificates', () =>
     checkServerCertificates('destination', serversOfDestination(config)),
   );
@@ -131,7 +127,7 @@ async function* checkDestination(
 /** Requests the version over gRPC. Returns undefined if that fails too. */
 async function versionByGrpc(client: EtcdClient): Promise<string | undefined> {
   try {
-    return (await tryEachEndpoint(client.endpoints, () => client.status())).version;
+    return (await client.status()).version;
   } catch {
     return undefined;
   }

@@ -1,9 +1,10 @@
 import { call } from '../../base/http/client.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
+import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
-import { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 import { compactionWarnings } from '../../server/promotion/compaction.ts';
 import { type Port, readCompactionFacts } from '../../server/promotion/compaction-facts.ts';
@@ -14,10 +15,11 @@ import { type Port, readCompactionFacts } from '../../server/promotion/compactio
  * @param isSourceCompacted undefined if unknown
  */
 export async function checkDestinationCompaction(
-  { config, environment, logger }: Context,
+  context: Context,
   isSourceCompacted: boolean | undefined,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
+  const { config, environment, logger } = context;
   const isReplicated = config.source === 'raft';
   if (isReplicated && isSourceCompacted === false) return [];
   const opening = TlsSource.open(tlsFilesOf('dest', config), logger);
@@ -28,10 +30,11 @@ export async function checkDestinationCompaction(
     return {
       metrics: async () => metrics,
       json: (path, deadline) => call(url, { path, tls, signal: deadline }),
-      connect: () => new EtcdClient({ endpoints: [endpoint], tls, sharesTls: true, ...login }),
+      connect: () => connectToMember(endpoint, tls, login),
     };
   };
-  const facts = await readCompactionFacts(config.destEndpoints.map(open), logger, signal);
+  const { ownEndpoints } = destinationCluster(context);
+  const facts = await readCompactionFacts(ownEndpoints.map(open), logger, signal);
   const [tls] = await Promise.allSettled([opening]);
   if (tls.status === 'fulfilled') tls.value.close();
   const isCompacted = (isReplicated && isSourceCompacted) || facts.isCompacted;

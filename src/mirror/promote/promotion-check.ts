@@ -1,7 +1,6 @@
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import { requireClientPorts } from '../../config/required.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { Check, type CheckOptions, defaultCheckOptions } from '../check/check.ts';
 import type { CheckReport } from '../check/report.ts';
 import type { Source } from '../source/source.ts';
@@ -25,7 +24,7 @@ export async function countDifferences(
 ): Promise<number> {
   const { config, logger } = context;
   requireClientPorts(config);
-  using destination = await openDestinationClient(context);
+  using destination = await destinationCluster(context).connect();
   const options = {
     ...defaultCheckOptions(config),
     destination,
@@ -48,6 +47,6 @@ async function checkEtcd(
   context: Context,
   options: Omit<CheckOptions, 'source'>,
 ): Promise<CheckReport> {
-  using source = await openSourceClient(context, { usesHttp2: true });
+  using source = await sourceCluster(context).connect({ usesHttp2: true });
   return await new Check({ ...options, source }).run();
 }

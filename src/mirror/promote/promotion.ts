@@ -5,7 +5,6 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import {
   EXPLICIT_BUMP_LIMIT_SECONDS,
   type PromotionIssue,
@@ -239,9 +238,8 @@ export class MirrorPromotion {
     client: EtcdClient,
     signal: AbortSignal,
   ): Promise<PromotedCheckpoint | undefined> {
-    const { config } = this.#context;
     const store = this.#store(client);
-    const find = () => tryEachEndpoint(config.destEndpoints, () => store.find());
+    const find = () => store.find();
     return this.request.dryRun
       ? await find()
       : await this.#retry('read the promotion record', find, signal);
@@ -407,7 +405,7 @@ export class MirrorPromotion {
   async #isBlockedByAlarm(client: EtcdClient, signal: AbortSignal): Promise<boolean> {
     const { dryRun, acceptLoss } = this.request;
     const read = (): Promise<void> => this.#readiness.readAlarm(client);
-    if (dryRun) await tryEachEndpoint(this.#context.config.destEndpoints, read);
+    if (dryRun) await read();
     else if (!acceptLoss) await this.#retry("read the destination's alarms", read, signal);
     return this.#readiness.facts.alarm !== undefined;
   }

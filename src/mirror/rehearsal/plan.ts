@@ -6,11 +6,10 @@ import {
   isActive,
   readClusterCheckpoints,
 } from '../../checkpoint/upstream.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { unlessDenied } from '../../old-source/probe.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
@@ -128,9 +127,9 @@ async function proveSource(
   if (checkpoint.diverged !== undefined) throw new Error(checkpoint.diverged);
   await source.verifyHistory(context, checkpoint, signal);
   if (config.source === 'zookeeper' || config.sourceEndpoints.length === 0) return undefined;
-  using client = await openSourceClient(context, { clusterId });
+  using client = await sourceCluster(context).connect({ clusterId });
   // A transaction is linearizable, and an empty one needs no permission.
-  const { header } = await tryEachEndpoint(client.endpoints, () => client.readKeys([]));
+  const { header } = await client.readKeys([]);
   if (Number(header?.revision ?? 0) < checkpoint.revision)
     throw new Error(`it is below revision ${checkpoint.revision}, so it was restored or rebuilt`);
   const { checkpoints = [] } = (await unlessDenied(readCheckpointsAt(client, context))) ?? {};
@@ -141,8 +140,7 @@ async function proveSource(
 }
 
 function readCheckpointsAt(client: EtcdClient, { config }: Context): Promise<ClusterCheckpoints> {
-  const read = () => readClusterCheckpoints(client, config.checkpointPrefix);
-  return tryEachEndpoint(client.endpoints, read);
+  return readClusterCheckpoints(client, config.checkpointPrefix);
 }
 
 function describeNames(kind: string, names: readonly string[]): string[] {

@@ -4,11 +4,10 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
-import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
+import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import { readRehearsal, statusOf } from './record.ts';
 
@@ -39,10 +38,9 @@ export class RehearsalProbe {
       // An ordinary start has its pipeline by then.
       await pause(POLL_MS, signal);
       if (!this.#isNeeded()) return;
-      using client = await openDestinationClient(this.#context);
-      const read = () => tryEachEndpoint(client.endpoints, () => this.#read(client));
+      using client = await destinationCluster(this.#context).connect();
       for (; this.#isNeeded(); await pause(POLL_MS, signal))
-        this.#found = await orAborted(read(), signal);
+        this.#found = await orAborted(this.#read(client), signal);
       this.#found = undefined;
     } catch (error) {
       this.#context.logger.debug({ reason: errorText(error) }, 'could not check for a rehearsal');

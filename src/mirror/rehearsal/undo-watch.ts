@@ -2,11 +2,10 @@ import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
-import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
+import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { UNDO_WRITER } from './take-back.ts';
 
 const POLL_MS = 1_000;
@@ -24,10 +23,12 @@ export function watchForUndo(
   const watch = async (signal: AbortSignal): Promise<void> => {
     if (promotedFrom() === undefined) return;
     try {
-      using client = await openDestinationClient(context);
+      using client = await destinationCluster(context).connect();
       for (; promotedFrom() !== undefined; await pause(POLL_MS, signal)) {
-        const read = () => readClusterCheckpoints(client, context.config.checkpointPrefix);
-        const { checkpoints } = await orAborted(tryEachEndpoint(client.endpoints, read), signal);
+        const { checkpoints } = await orAborted(
+          readClusterCheckpoints(client, context.config.checkpointPrefix),
+          signal,
+        );
         const own = checkpoints.find(({ clusterId }) => clusterId.toString(16) === promotedFrom());
         if (own?.writer === UNDO_WRITER) return onUndone();
       }

@@ -12,14 +12,12 @@ import {
   tryDecodeCheckpoint,
 } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
@@ -53,10 +51,11 @@ export interface ResyncReport extends ResyncPlan {
  */
 export async function resync(options: ResyncOptions): Promise<ResyncReport> {
   const { config } = options;
+  await sourceCluster(options).requireOneCluster({ isNew: false });
   const { clusterId } = await options.identify(options);
   const hasSourceEndpoints = config.sourceEndpoints.length > 0;
-  using source = hasSourceEndpoints ? await openSourceClient(options) : undefined;
-  using client = await openDestinationClient(options);
+  using source = hasSourceEndpoints ? await sourceCluster(options).connect() : undefined;
+  using client = await destinationCluster(options).connect();
   for (let attempt = 1; ; attempt += 1) {
     const report = await attemptResync(options, source, client, clusterId);
     if (report !== undefined) return report;
@@ -71,25 +70,24 @@ export async function resync(options: ResyncOptions): Promise<ResyncReport> {
 
 /** Returns undefined if a checkpoint changed concurrently. */
 async function attemptResync(
-  { config, dryRun, isForced }: ResyncOptions,
+  options: ResyncOptions,
   source: EtcdClient | undefined,
   client: EtcdClient,
   clusterId: bigint,
 ): Promise<ResyncReport | undefined> {
+  const { config, dryRun, isForced } = options;
   const prefix = utf8ToByteString(config.checkpointPrefix);
   const key = checkpointKey(prefix, clusterId);
-  const atAnyEndpoint = <T>(request: () => Promise<T>) =>
-    tryEachEndpoint(config.destEndpoints, request);
   // This throws on an unreadable checkpoint. An operator may have overwritten it on purpose to lock
   // out every etcd-syncer, and a resync must not undo that.
-  const atDestination = await atAnyEndpoint(() => readCheckpoint(client, key));
+  const atDestination = await readCheckpoint(client, key);
   const sourceRevision = await readSourceRevision(
     source,
     key,
     atDestination.checkpoint,
     atDestination.answeredBy === clusterId,
   );
-  const found = await atAnyEndpoint(() => readCheckpoints(client, prefix));
+  const found = await readCheckpoints(client, prefix);
   const plan = planResync({
     clusterId,
     sourceRevision,
@@ -101,6 +99,10 @@ async function attemptResync(
   });
   const report = { ...plan, clusterId, sourceRevision };
   if (plan.next === undefined) return report;
+  if (plan.before?.clusterId !== clusterId)
+    await sourceCluster(options).requireOneCluster({ isNew: true });
+  if (plan.before === undefined)
+    await destinationCluster(options).requireOneCluster({ isNew: true });
   const next =
     plan.before === undefined ? await applyNonemptyPolicy(plan.next, config, client) : plan.next;
   if (dryRun) return report;
@@ -150,9 +152,7 @@ async function readSourceRevision(
 ): Promise<number | undefined> {
   if (source === undefined) return undefined;
   try {
-    const { header, kvs } = await tryEachEndpoint(source.endpoints, () =>
-      source.range({ key: Buffer.from(key, 'latin1') }),
-    );
+    const { header, kvs } = await source.range({ key: Buffer.from(key, 'latin1') });
     const atSource = tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES);
     // Compare the IDs of the processes that wrote the checkpoints, because the position may advance
     // between the two reads.

@@ -89,13 +89,13 @@ export class KeyRestorer {
 
   async #watchOnce(prefix: ByteString): Promise<never> {
     const { client, signal } = this.#options;
-    const { endpoint } = client;
     const stream = await client.watch({
       ...keysUnder(prefix),
       start_revision: (this.#watchedRevisions.get(prefix) ?? 0) + 1,
       progress_notify: true,
       filters: [pb.WatchCreateRequest.FilterType.NOPUT],
     });
+    const { endpoint } = client;
     const cancel = (): void => stream.cancel();
     signal.addEventListener('abort', cancel, { once: true });
     if (signal.aborted) cancel();

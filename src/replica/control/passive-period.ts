@@ -2,7 +2,7 @@ import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
+import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isFatal } from '../../learner/ha/passive-errors.ts';
 import { SourceCheck } from '../../learner/ha/source-check.ts';

@@ -1,6 +1,6 @@
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { findSeedingProblem, requireCompatibleVersions, versionsOf } from '../cluster/versions.ts';
 import {
   assessMembers,
@@ -70,7 +70,7 @@ export async function checkClusters(
   let promoted: PromotedState | undefined;
   // Uses the client API as replication will.
   const failure = await problemOf(async () => {
-    using client = await openSourceClient(next);
+    using client = await sourceCluster(next).connect();
     promoted = await readPromoted(client, nextConfig);
     await client.requireRoot();
     if (versions.length > 0) requireCompatibleVersions([promoted.version], versions);

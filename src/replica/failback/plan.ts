@@ -1,9 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { advertiseUrls, standbyAdvertiseUrls } from '../../config/own-urls.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { findCluster } from '../../learner/membership/learner-member.ts';
 import { newMemberId, ownMember } from '../../learner/membership/source-members.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
@@ -95,7 +95,7 @@ export async function planFailback(
     const { http } = sourcePeers;
     const known = interrupted?.source.real.flatMap(({ peerUrls }) => peerUrls);
     if (known !== undefined) return (await discover(http, [...known, ...config.sourcePeers])).at(0);
-    using client = await openSourceClient(context);
+    using client = await sourceCluster(context).connect();
     return await findCluster({ http, source: client, sourcePeers: config.sourcePeers });
   };
   const source = await survey(

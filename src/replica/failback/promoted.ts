@@ -4,7 +4,6 @@ import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { formatId } from '../../transport/peer-http.ts';
 
 /*
@@ -32,17 +31,15 @@ export interface SeedingNeeds {
 /** The linearizable read needs a leader. */
 export async function readPromoted(client: EtcdClient, config: Config): Promise<PromotedState> {
   const key = utf8ToByteString(config.checkpointPrefix);
-  return await tryEachEndpoint(client.endpoints, async () => {
-    const { clusterId, revision } = await readHeader(client, key);
-    const { dbSize, version, leader } = await client.status();
-    return {
-      clusterId,
-      revision,
-      databaseBytes: toNumber(dbSize),
-      version,
-      leader: toId(leader) || undefined,
-    };
-  });
+  const { clusterId, revision } = await readHeader(client, key);
+  const { dbSize, version, leader } = await client.status();
+  return {
+    clusterId,
+    revision,
+    databaseBytes: toNumber(dbSize),
+    version,
+    leader: toId(leader) || undefined,
+  };
 }
 
 /** Returns the reasons why the old source must not be overwritten, each with its remedy. */

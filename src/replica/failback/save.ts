@@ -2,9 +2,9 @@ import { join } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { syncDirectory } from '../../base/util/files.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { saveOldSource } from '../../old-source/save.ts';
 import type { SavedData } from '../../server/status/fields/switchover-status.ts';
@@ -39,7 +39,7 @@ export interface SaveOptions {
  */
 export async function saveFencedSource(context: Context, options: SaveOptions): Promise<SavedData> {
   const { from, folder, commonRevision, cluster, ports, signal } = options;
-  using promoted = await openSourceClient(context);
+  using promoted = await sourceCluster(context).connect();
   const saved = await saveOldSource({
     ...options,
     from: { ...from, name: from.member.name },

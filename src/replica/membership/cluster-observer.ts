@@ -4,10 +4,10 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { peersOf } from '../../learner/membership/learner-member.ts';
 import type { MemberList, MemberLists } from '../../server/status/fields/member-list.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
@@ -16,7 +16,7 @@ import { isVirtual } from '../cluster/standby-cluster.ts';
 import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
 import { directedConfig, standbyPeersOf } from '../records/direction.ts';
 import {
-  currentUrls,
+  currentPeerUrls,
   isListed,
   type KnownCluster,
   type KnownClusters,
@@ -104,6 +104,7 @@ export class ClusterObserver {
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'ignoring the stored member lists');
     }
+    for (const side of SIDES) await this.#confirm(side);
     this.#clients.source = await openPeerClient(peerFilesOf(config), logger);
     this.#clients.standby = await openPeerClient(standbyFilesOf(config), logger);
     for (const side of SIDES) void repeat(() => this.#poll(side), POLL_MS, this.#stop.signal);
@@ -238,10 +239,10 @@ export class ClusterObserver {
     if (side === 'standby') return this.#standbyPeers;
     const { config } = this.#context;
     const known = this.known.source;
-    if (config.sourcePeers.length > 0) return currentUrls(config.sourcePeers, known, 'peerUrls');
+    if (config.sourcePeers.length > 0) return currentPeerUrls(config.sourcePeers, known);
     if (!(isUnknown && config.ha)) return urlsOf(known?.members ?? [], 'peerUrls');
     // A passive instance has no learner that would find the source.
-    using source = await openSourceClient(this.#context);
+    using source = await sourceCluster(this.#context).connect();
     return await orAborted(peersOf({ source, sourcePeers: [] }), this.#stop.signal);
   }
 
@@ -292,6 +293,13 @@ export class ClusterObserver {
       .catch((error: unknown) =>
         logger.warn({ reason: errorText(error) }, "could not save the members' addresses"),
       );
+    await this.#confirm(side);
+  }
+
+  /** Clients then skip any other cluster at this side's endpoints. */
+  async #confirm(side: Side): Promise<void> {
+    const cluster = (side === 'source' ? sourceCluster : destinationCluster)(this.#context);
+    await this.#writes.run(() => cluster.confirm(this.#observed[side]?.clusterId));
   }
 }
 

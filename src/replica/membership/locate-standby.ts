@@ -1,14 +1,16 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
-import { hasTlsFiles, type TlsFiles } from '../../base/tls/tls-files.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
+import { clientFilesOf } from '../../clusters/client-files.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
+import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
-import { loadLogin, type Side, standbyFilesOf, tlsFilesOf } from '../../config/load.ts';
+import { loadLogin, type Side, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
+import { ANONYMOUS, type Login } from '../../etcd/client/auth-token.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
-import { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { listMembers } from '../../learner/membership/source-members.ts';
 import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
@@ -22,9 +24,6 @@ import { NO_SWITCHOVER } from '../records/switchover-record.ts';
 /* Finds the standby's peer URLs through --dest-endpoints, whether or not it has a leader. */
 
 const DEADLINE_MS = 2_000;
-const ANONYMOUS = { user: undefined, password: undefined };
-
-type Login = ReturnType<typeof loadLogin>;
 
 /** Returns the context with the standby's peer URLs. Throws STANDBY_UNREACHABLE or CONFIG_INVALID. */
 export async function withStandbyPeers<C extends Context>(context: C): Promise<C> {
@@ -47,11 +46,14 @@ export async function locateStandby(context: Context): Promise<string[]> {
     const text = 'specify the standby with --standby-peers or --dest-endpoints';
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  const lists = destEndpoints.map(endpoint => listAt(context, endpoint));
+  const lists = destEndpoints.map(async endpoint => {
+    const view = await listAt(context, endpoint);
+    return { ...view, endpoint, clientUrls: view.members.flatMap(member => member.clientUrls) };
+  });
   const results = await mostSettled(lists, STRAGGLER_MS);
-  const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
-  if (new Set(views.map(({ clusterId }) => clusterId)).size > 1)
-    throw new SyncerError('CONFIG_INVALID', '--dest-endpoints lists members of different clusters');
+  const views = await destinationCluster(context).ownAnswers(
+    results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : [])),
+  );
   const urls = urlsOf(
     views.flatMap(view => serversIn(view, context.config)),
     'peerUrls',
@@ -60,13 +62,6 @@ export async function locateStandby(context: Context): Promise<string[]> {
   const reasons = results.map(each => ('reason' in each ? errorText(each.reason) : 'no peer URLs'));
   const text = `could not list the members at --dest-endpoints (${reasons.join('; ')}). If that is a proxy, or a standby without a leader, set --standby-peers to the members' peer URLs`;
   throw new SyncerError('STANDBY_UNREACHABLE', text);
-}
-
-/** Without files of its own, the standby is assumed to share the source's CA. */
-export function standbyClientFiles(config: Config): TlsFiles {
-  const files = tlsFilesOf('dest', config);
-  const sharesFiles = config.destEndpoints.every(isSecure) && !hasTlsFiles(files);
-  return sharesFiles ? tlsFilesOf('source', config) : files;
 }
 
 /** False if that would send a password in clear text that TLS protects at the source. */
@@ -112,10 +107,14 @@ async function listAs(
   endpoint: string,
   login: Login,
 ): Promise<ClusterView> {
-  const tls = await TlsSource.open(standbyClientFiles(config), logger);
-  using client = new EtcdClient({ endpoints: [endpoint], tls, deadlineMs: DEADLINE_MS, ...login });
-  client.requiresLeader = false;
-  return await listMembers(client, { linearizable: false });
+  const tls = await TlsSource.open(clientFilesOf('dest', config), logger);
+  try {
+    using client = connectToMember(endpoint, tls, { deadlineMs: DEADLINE_MS, ...login });
+    client.requiresLeader = false;
+    return await listMembers(client, { linearizable: false });
+  } finally {
+    tls.close();
+  }
 }
 
 /**

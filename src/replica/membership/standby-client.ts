@@ -1,17 +1,17 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, type Side, standbyFilesOf } from '../../config/load.ts';
-import { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { discoverStandby } from '../cluster/standby-cluster.ts';
 import { ClientPorts, tryEachPort } from '../peer/client-ports.ts';
-import { maySendSourceLogin, standbyClientFiles, withStandbyPeers } from './locate-standby.ts';
+import { maySendSourceLogin, withStandbyPeers } from './locate-standby.ts';
 
 export interface DestinationAccess extends Disposable {
   readonly client: EtcdClient;
@@ -56,18 +56,16 @@ export async function openStandbyClient(context: Context): Promise<DestinationAc
 
 /** Falls back to the source's login, because seeding replaces --dest-user with the source's users. */
 export async function openAtEndpoints(context: Context): Promise<EtcdClient> {
-  const { config, environment, logger } = context;
-  const endpoints = config.destEndpoints;
+  const { config, environment } = context;
   const open = async (side: Side): Promise<EtcdClient> => {
     const login = loadLogin(side, config, environment);
-    const tls = await TlsSource.open(standbyClientFiles(config), logger);
-    return new EtcdClient({ endpoints, tls, ...login });
+    return await destinationCluster(context).connect({ login });
   };
   if (config.sourceUser === undefined || !maySendSourceLogin(config)) return await open('dest');
   using trial = await open('dest');
   const key = utf8ToByteString(config.checkpointPrefix);
   // The command itself reports any other failure.
-  const isRejected = await tryEachEndpoint(endpoints, () => readHeader(trial, key)).then(
+  const isRejected = await readHeader(trial, key).then(
     () => false,
     error =>
       ['authentication failed', 'user name is empty'].some(text => isEtcdError(error, text)) ||

@@ -6,10 +6,12 @@ import { firstAnswering } from '../../base/net/paths.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { hasTlsFiles } from '../../base/tls/tls-files.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, otherLoginOf, tlsFilesOf } from '../../config/load.ts';
+import { ANONYMOUS } from '../../etcd/client/auth-token.ts';
 import { urlOf } from '../../etcd/client/endpoints.ts';
-import { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 import { fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -133,11 +135,10 @@ export class ClientPorts implements Disposable {
     const { config, environment } = this.#context;
     // Do not send a password in clear text if TLS protects it at the source.
     const isDowngrade = !isSecure(url) && config.sourceEndpoints.some(isSecure);
-    const anonymous = { user: undefined, password: undefined };
     const side = config.sourceUser === undefined ? 'dest' : 'source';
-    const login = isAnonymous || isDowngrade ? anonymous : loadLogin(side, config, environment);
+    const login = isAnonymous || isDowngrade ? ANONYMOUS : loadLogin(side, config, environment);
     const otherLogin = otherLoginOf(config, environment);
-    return new EtcdClient({ endpoints: [url], tls, sharesTls: true, ...login, otherLogin });
+    return connectToMember(url, tls, { ...login, otherLogin });
   }
 }
 

@@ -5,10 +5,9 @@ import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
-import { LOGIN_RETRY_MS } from '../../config/source-client.ts';
+import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { Leader } from '../core/leader.ts';
 import {
   assessMembers,
@@ -261,7 +260,7 @@ export class Readiness {
     const { client, clusterId } = this.#parts.source;
     const readable = utf8ToByteString(this.#context.config.checkpointPrefix);
     try {
-      const header = await tryEachEndpoint(client.endpoints, () => readHeader(client, readable));
+      const header = await readHeader(client, readable);
       if (header.clusterId !== clusterId) throw new Error(`${client.endpoint} is another cluster`);
       this.#sourceFailure = undefined;
       return header.revision;

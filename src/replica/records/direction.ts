@@ -7,7 +7,8 @@ import { isWildcard } from '../../config/values.ts';
 import { swapVirtualUrls, type VirtualUrls } from '../../config/virtual-urls.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import {
-  currentUrls,
+  currentEndpoints,
+  currentPeerUrls,
   isAtEndpoints,
   type KnownCluster,
   type KnownClusters,
@@ -74,7 +75,7 @@ export function standbyPeersOf(
   { count }: SwitchoverRecord,
   known: KnownCluster | undefined,
 ): string[] {
-  if (standbyPeers.length > 0) return currentUrls(standbyPeers, known, 'peerUrls');
+  if (standbyPeers.length > 0) return currentPeerUrls(standbyPeers, known);
   const isFound = known !== undefined && (count % 2 === 1 || isAtEndpoints(known, destEndpoints));
   return isFound ? urlsOf(known.members, 'peerUrls') : [];
 }
@@ -99,17 +100,14 @@ function virtualUrlsOf(
   return areEndpointsSwapped === (count % 2 === 1) ? swapVirtualUrls(swapped) : swapped;
 }
 
-function addressesOf(
-  config: Config,
-  record: SwitchoverRecord,
-  { source, standby }: KnownClusters,
-): Addresses {
+function addressesOf(config: Config, record: SwitchoverRecord, known: KnownClusters): Addresses {
+  const { source, standby } = known;
   const { count, last } = record;
   const configured = {
-    sourceEndpoints: currentUrls(config.sourceEndpoints, source, 'clientUrls'),
-    sourcePeers: currentUrls(config.sourcePeers, source, 'peerUrls'),
+    sourceEndpoints: currentEndpoints(config.sourceEndpoints, known, 'source'),
+    sourcePeers: currentPeerUrls(config.sourcePeers, source),
     standbyPeers: standbyPeersOf(config, record, standby),
-    destEndpoints: currentUrls(config.destEndpoints, standby, 'clientUrls'),
+    destEndpoints: currentEndpoints(config.destEndpoints, known, 'standby'),
   };
   if (last === undefined || count % 2 === 0) return configured;
   const { destEndpoints, standbyPeers, sourcePeers } = configured;

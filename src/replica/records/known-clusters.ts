@@ -99,24 +99,47 @@ export function retiredAfter(
 }
 
 /**
- * Updates configured URLs that name members to the current members' URLs. A list with any other
- * URL stays as it is: that is a proxy, or the operator knows of a later change.
+ * Updates configured peer URLs to those of the current members. A list with a URL that never was a
+ * member's stays as it is: that is a proxy, or the operator knows of a later change.
  */
-export function currentUrls(
-  configured: string[],
-  known: KnownCluster | undefined,
-  kind: UrlKind,
-): string[] {
-  if (known === undefined || !configured.every(url => wasListed(known, url))) return configured;
+export function currentPeerUrls(configured: string[], known: KnownCluster | undefined): string[] {
+  if (known === undefined || !namesMembers(configured, known)) return configured;
   const kept = configured.filter(url => isListed(known.members, url));
+  const current = [...kept, ...missingUrls(configured, known, 'peerUrls')];
+  return current.length > 0 ? current : configured;
+}
+
+/**
+ * Adds the current members' client URLs once a configured one is no longer advertised. That one
+ * stays, since it may still reach the cluster. An address that both clusters advertise is a load
+ * balancer's, and is not added.
+ */
+export function currentEndpoints(
+  configured: string[],
+  clusters: KnownClusters,
+  side: Side,
+): string[] {
+  const [known, other] = [clusters[side], clusters[roleAfter(1, side)]];
+  if (known === undefined || !namesMembers(configured, known)) return configured;
+  const retired = configured.filter(url => !isListed(known.members, url));
   // A choice among the client ports may be deliberate, since snapshots load the member that serves them.
-  if (configured.length === 0 || (kind === 'clientUrls' && kept.length === configured.length))
-    return configured;
+  if (retired.length === 0) return configured;
+  const added = missingUrls(configured, known, 'clientUrls').filter(
+    url => !isListed(other?.members ?? [], url),
+  );
+  return [...configured.filter(url => !retired.includes(url)), ...retired, ...added];
+}
+
+function namesMembers(configured: readonly string[], known: KnownCluster): boolean {
+  return configured.length > 0 && configured.every(url => wasListed(known, url));
+}
+
+/** Returns the URLs of the members that no configured URL names. */
+function missingUrls(configured: readonly string[], known: KnownCluster, kind: UrlKind): string[] {
   // Never send a password in clear text that TLS has protected so far.
-  const needsTls = configured.every(url => url.startsWith('https:'));
-  const others = known.members.filter(member => !kept.some(url => isListed([member], url)));
-  const added = urlsOf(others, kind).filter(url => url.startsWith(needsTls ? 'https:' : 'http'));
-  return kept.length + added.length > 0 ? [...kept, ...added] : configured;
+  const scheme = configured.every(url => url.startsWith('https:')) ? 'https:' : 'http';
+  const others = known.members.filter(member => !configured.some(url => isListed([member], url)));
+  return urlsOf(others, kind).filter(url => url.startsWith(scheme));
 }
 
 /** False if the operator has pointed --dest-endpoints elsewhere since the cluster was found. */

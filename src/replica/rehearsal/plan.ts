@@ -5,15 +5,14 @@ import { diskSpaceShortage } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { isWildcard } from '../../config/values.ts';
 import { onAllPaths } from '../../config/virtual-urls.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { refuseOtherSource } from '../../learner/membership/learner-member.ts';
 import { requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { listMembers, newMemberId } from '../../learner/membership/source-members.ts';
@@ -116,11 +115,9 @@ export function describeOpenWatches(count: number): string {
 
 /** Throws unless the source has a leader, continues the standby's history, and is no standby itself. */
 async function proveSource(context: Context, { promotion, signal }: UndoRequest): Promise<void> {
-  using client = await openSourceClient(context);
-  const { clusterId, members } = await tryEachEndpoint(client.endpoints, async () => {
-    await readHeader(client, FROM_KEY);
-    return await listMembers(client);
-  });
+  using client = await sourceCluster(context).connect();
+  await readHeader(client, FROM_KEY);
+  const { clusterId, members } = await listMembers(client);
   refuseOtherSource({ clusterId: promotion.source }, clusterId);
   if (members.some(isVirtual))
     throw new SyncerError('ADOPTION_REFUSED', 'it has virtual members, so it is a standby itself');

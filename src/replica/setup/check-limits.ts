@@ -6,7 +6,6 @@ import type { Context } from '../../config/context.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
 import { assumedQuota } from '../../download/transfer-limit.ts';
 import { type Limit, maxRequestBytes } from '../../etcd/client/request-limits.ts';
-import { findWorkingEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import { type ClientPort, ClientPorts, type ClientPortsOptions } from '../peer/client-ports.ts';
 
@@ -53,7 +52,6 @@ async function checkRequestLimit(
   { client }: SourceAccess,
   ports: readonly ClientPort[],
 ): Promise<Finding> {
-  if (client !== undefined) await findWorkingEndpoint(client);
   const needed = client && (await maxRequestBytes(client))?.value;
   const atStandby = (await Promise.all(ports.map(limitAt))).flatMap(limit => limit?.value ?? []);
   if (needed === undefined || atStandby.length === 0)

@@ -1,8 +1,7 @@
 import type { Member } from '../../base/model/changes.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
-import { openSourceClient } from '../../config/source-client.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { refuseOtherSource } from '../../learner/membership/learner-member.ts';
 import { listMembers, removeMember } from '../../learner/membership/source-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
@@ -35,11 +34,11 @@ export async function removeOwnLearners(
   context: Context,
   clusterId: bigint,
 ): Promise<LearnerRemoval> {
-  using client = await openSourceClient(context);
-  const listed = await tryEachEndpoint(client.endpoints, () => listMembers(client));
+  using client = await sourceCluster(context).connect();
+  const listed = await listMembers(client);
   refuseOtherSource({ clusterId }, listed.clusterId);
   const ids = (await ownLearners(context, listed.members)).map(({ id }) => id);
-  for (const id of ids) await tryEachEndpoint(client.endpoints, () => removeMember(client, id));
+  for (const id of ids) await removeMember(client, id);
   const unpublished = listed.members.filter(member => member.isLearner && !hasPublished(member));
   return { removed: ids, kept: unpublished.map(({ id }) => id).filter(id => !ids.includes(id)) };
 }

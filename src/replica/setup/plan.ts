@@ -9,7 +9,6 @@ import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { openSource, type SourceAccess } from '../../learner/membership/source-access.ts';
 import { listMembers } from '../../learner/membership/source-members.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
@@ -76,7 +75,7 @@ export async function planAdoption(context: Context, options: PlanOptions): Prom
   const { clusterId, members } = view;
   using access = await openSource(context);
   const client = required(access.client, "the source's client");
-  const source = await tryEachEndpoint(client.endpoints, () => readSource(context, client));
+  const source = await readSource(context, client);
   const hasLearner = members.some(({ isLearner }) => isLearner);
   refuse(findPairBlocker(source, { clusterId, hasLearner }));
 

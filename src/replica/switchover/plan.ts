@@ -1,13 +1,12 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { isWildcard } from '../../config/values.ts';
 import { onAllPaths } from '../../config/virtual-urls.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { hasUrl, newMemberId } from '../../learner/membership/source-members.ts';
 import { hasV2Keys } from '../../preflight/v2-keys.ts';
 import { fetchMembers } from '../../transport/discovery.ts';
@@ -299,9 +298,9 @@ export function planProblems(
 async function readFromSource(context: Context): Promise<void> {
   if (context.config.sourceEndpoints.length === 0)
     throw new SyncerError('STANDBY_CLIENT_URLS', 'no member lists a client URL');
-  using client = await openSourceClient(context);
+  using client = await sourceCluster(context).connect();
   const key = utf8ToByteString(context.config.checkpointPrefix);
-  await tryEachEndpoint(client.endpoints, () => readHeader(client, key));
+  await readHeader(client, key);
 }
 
 export async function problemOf(check: () => unknown, prefix = ''): Promise<string | undefined> {

@@ -1,6 +1,6 @@
 import { untilAborted } from '../../base/util/pause.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { RunContext } from '../../config/context.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { SourceCheck } from '../../learner/ha/source-check.ts';
 import { requireSourceLeader } from '../../learner/membership/source-access.ts';
 import { openLearnerStorage } from '../../learner/storage.ts';
@@ -55,7 +55,7 @@ export class RaftDriver implements SourceDriver<Storage> {
       probeSource: () => requireSourceLeader(this.#context),
       sourceFailure: () => check.failure,
       checkSource: async signal => {
-        using client = await openSourceClient(this.#context);
+        using client = await sourceCluster(this.#context).connect();
         // Closing the client ends a read that is waiting for a dead host.
         await Promise.race([check.run(client, signal), untilAborted(signal)]);
       },

@@ -2,8 +2,8 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -46,7 +46,7 @@ export async function checkReadyToJoin(context: Context, options: ReadinessOptio
   const { http, peerTls: tls } = source;
   const urls = { listenUrls, advertiseUrls: advertiseUrls(config) };
   await verifyPeerUrls({ ...urls, http, tls, logger, signal });
-  using client = await openDestinationClient(context);
+  using client = await destinationCluster(context).connect();
   await retry(() => checkDestination(context, client, options), {
     logger,
     signal,

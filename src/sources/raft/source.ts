@@ -1,4 +1,4 @@
-import { isEtcdReachable } from '../../config/source-client.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import { identifyRaftSource, requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { raftPreflight } from '../../learner/preflight/preflight.ts';
 import type { Source } from '../../mirror/source/source.ts';
@@ -13,7 +13,7 @@ import { RaftOfflineSource } from './offline-source.ts';
 export const raftSource: Source = {
   identify: identifyRaftSource,
   preflight: raftPreflight,
-  isAnswering: isEtcdReachable,
+  isAnswering: context => sourceCluster(context).isReachable(),
   createDriver: (context, options) => new RaftDriver(context, options),
   openOffline: RaftOfflineSource.open,
   verifyHistory: (context, { learnerId }, signal) =>

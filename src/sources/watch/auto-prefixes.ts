@@ -10,12 +10,11 @@ import {
 } from '../../base/model/bytes.ts';
 import type { Permission } from '../../base/model/changes.ts';
 import { requestRange } from '../../base/model/ranges.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toPermissions } from '../../etcd/client/read-auth.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { readWatchState } from './state-file.ts';
 
 /**
@@ -34,13 +33,9 @@ export async function resolveAutoPrefixes(context: Context): Promise<Config> {
   const { config, logger } = context;
   if (config.prefix.join() !== AUTO) return config;
   const clusterId = await config.dataDir.clusterId();
-  const client = await openSourceClient(context, { clusterId });
+  const client = await sourceCluster(context).connect({ clusterId });
   try {
-    const read = () => readablePrefixes(client, logger);
-    // Only at the first start: a failover must not wait for each member of a lost site in turn.
-    const prefixes = await (clusterId === undefined
-      ? tryEachEndpoint(client.endpoints, read)
-      : read());
+    const prefixes = await readablePrefixes(client, logger);
     return { ...config, prefix: prefixes.map(textOf).filter(prefix => prefix !== '') };
   } catch (error) {
     const record = await readWatchState(config.dataDir.watch);

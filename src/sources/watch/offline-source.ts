@@ -1,7 +1,7 @@
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import type { OfflineSourceOptions, OpenOfflineSource } from '../../mirror/source/source.ts';
 import type { ReplicationEnd, RetireResult } from '../../mirror/source/stream.ts';
@@ -69,7 +69,7 @@ export const openOfflineWatch: OpenOfflineSource = async options => {
 /** Returns the source's current revision, or undefined if a different cluster answers. */
 async function fetchRevision(options: OfflineSourceOptions): Promise<number | undefined> {
   const { config, clusterId } = options;
-  using client = await openSourceClient(options);
+  using client = await sourceCluster(options).connect();
   const header = await readHeader(client, keyFilterOf(config).sourcePrefixes[0] || FROM_KEY);
   return header.clusterId === clusterId ? header.revision : undefined;
 }

@@ -2,17 +2,16 @@ import type { SyncerError } from '../../base/errors/errors.ts';
 import { prefixEnd } from '../../base/model/bytes.ts';
 import { FROM_KEY, type KeyRange } from '../../base/model/ranges.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { tryEachEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import type { Connection } from '../../mirror/source/buffered-source.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
@@ -28,11 +27,10 @@ import { WatchState } from './watch-state.ts';
 /** Identifies the cluster that answers at the source's client URLs. */
 export const identifyByClientUrls: IdentifySource = async context => {
   const { config } = context;
-  const client = await openSourceClient(context);
+  const client = await sourceCluster(context).connect();
   try {
     const [range] = rangesOf(config);
-    const read = () => readHeader(client, range?.start || FROM_KEY);
-    const { clusterId } = await tryEachEndpoint(client.endpoints, read);
+    const { clusterId } = await readHeader(client, range?.start || FROM_KEY);
     return { clusterId, memberIds: await memberIdsOf(client) };
   } finally {
     client.close();
@@ -54,7 +52,7 @@ export async function verifyWatchedHistory(
     fingerprint,
     completeUpTo = 0,
   } = (await readWatchState(config.dataDir.watch)) ?? {};
-  using client = await openSourceClient(context, { clusterId });
+  using client = await sourceCluster(context).connect({ clusterId });
   const readableKey = rangesOf(config)[0]?.start || FROM_KEY;
   const sizes = await DatabaseSizes.open(context);
   try {
@@ -66,7 +64,7 @@ export async function verifyWatchedHistory(
       known: () => ({ record: history, revisions: [completeUpTo, index], fingerprint }),
       signal,
     };
-    await tryEachEndpoint(client.endpoints, () => observeSource(options));
+    await observeSource(options);
   } finally {
     sizes.close();
   }
@@ -89,7 +87,7 @@ export async function openWatch(
 ): Promise<Connection> {
   const { config, errors, metrics } = context;
   const onTlsError = (error: SyncerError): void => void errors.record(error);
-  const client = await openSourceClient(context, {
+  const client = await sourceCluster(context).connect({
     onTlsError,
     clusterId,
     usesHttp2: true,

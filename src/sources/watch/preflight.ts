@@ -10,13 +10,12 @@ import {
 } from '../../base/errors/finding.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { openSourceClient } from '../../config/source-client.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import { findWorkingEndpoint } from '../../etcd/client/try-each-endpoint.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
 import { checkV2Keys } from '../../preflight/members.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
@@ -38,9 +37,8 @@ export async function* watchPreflight(
     return ok('source', `cluster ${identity.clusterId.toString(16)} answers at its client URLs`);
   });
   if (identity === undefined || signal.aborted) return undefined;
-  const client = await openSourceClient(options);
+  const client = await sourceCluster(options).connect();
   try {
-    await findWorkingEndpoint(client);
     yield* await collectFindings('source keys', () => checkKeyAccess(options, client));
     yield* await collectFindings('source leases', () => checkLeaseAccess(client));
     yield* await collectFindings('source users', () => checkUserAccess(client));

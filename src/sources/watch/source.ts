@@ -1,4 +1,4 @@
-import { isEtcdReachable } from '../../config/source-client.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import { IndependentDriver } from '../../mirror/source/independent-driver.ts';
 import type { Source } from '../../mirror/source/source.ts';
 import { resolveAutoPrefixes } from './auto-prefixes.ts';
@@ -17,7 +17,7 @@ import { watchPreflight } from './preflight.ts';
 export const watchSource: Source = {
   identify: identifyByClientUrls,
   preflight: watchPreflight,
-  isAnswering: isEtcdReachable,
+  isAnswering: context => sourceCluster(context).isReachable(),
   createDriver: context => new IndependentDriver(context, openWatch),
   openOffline: openOfflineWatch,
   verifyHistory: verifyWatchedHistory,

@@ -2,8 +2,8 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
-import { openDestinationClient } from '../../config/destination-client.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { targetPages } from '../../etcd/paging/key-pages.ts';
 import type { KeySnapshot } from '../../storage/snapshot/snapshot-file.ts';
@@ -28,7 +28,7 @@ export async function findDestinationDivergence(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { config, logger } = context;
-  const client = await openDestinationClient(context);
+  const client = await destinationCluster(context).connect();
   const filter = keyFilterOf(config);
   // The tree's nodes that the destination has, by slot (a node's ID in the tree).
   const presentSlots = new Set<number>();

@@ -14,6 +14,7 @@ import {
   LINE_FORMAT,
   TEXT_FORMAT,
 } from './atomic-file.ts';
+import { CLUSTER_IDS_FORMAT, type StoredClusterIds } from './cluster-ids.ts';
 import { IDENTITY_FORMAT, type Identity } from './identity.ts';
 import { ADDRESSES_FORMAT } from './known-addresses.ts';
 import { type KnownVersions, VERSIONS_FORMAT } from './known-versions.ts';
@@ -74,6 +75,7 @@ const INSTANCE_LIST = 'instances.json';
 /** Also at the top, because they cover both directions. */
 const MEMBER_LISTS = 'members.json';
 const MEMBER_NAMES = 'member-names.json';
+const CLUSTER_IDS = 'cluster-ids.json';
 /** Also at the top, because an adoption may empty the directory. */
 const ADOPTION_RECORD = 'adoption.json';
 /** Also at the top, because it holds for every source and direction. */
@@ -116,12 +118,16 @@ const REVISION_FORMAT: FileFormat<number> = {
  */
 export class DataDir {
   readonly path: string;
-  /** The path of --data-dir, which differs from `path` after a switchover. */
-  readonly #root: string;
+  readonly #root: DataDir | undefined;
 
-  constructor(path: string, root = path) {
+  constructor(path: string, root?: DataDir) {
     this.path = path;
     this.#root = root;
+  }
+
+  /** --data-dir itself, of which this directory is a folder after a switchover. */
+  get root(): DataDir {
+    return this.#root ?? this;
   }
 
   toString(): string {
@@ -151,47 +157,52 @@ export class DataDir {
 
   /** The Unix socket through which local commands administer the process that holds the lock. */
   get adminSocket(): string {
-    return join(this.#root, ADMIN_SOCKET);
+    return join(this.root.path, ADMIN_SOCKET);
   }
 
   /** With --mode=replica: the direction of replication, and any unfinished switchover. */
   get switchover(): string {
-    return join(this.#root, SWITCHOVER_RECORD);
+    return join(this.root.path, SWITCHOVER_RECORD);
   }
 
   /** With --mode=mirror: the direction of replication, once there has been a failback. */
   get direction(): AtomicFile<StoredDirection> {
-    return new AtomicFile(join(this.#root, MIRROR_DIRECTION), DIRECTION_FORMAT);
+    return new AtomicFile(join(this.root.path, MIRROR_DIRECTION), DIRECTION_FORMAT);
   }
 
   /** The options that `run` was last started with, as a configuration file without secrets. */
   get options(): AtomicFile<string> {
-    return new AtomicFile(join(this.#root, STORED_OPTIONS), TEXT_FORMAT);
+    return new AtomicFile(join(this.root.path, STORED_OPTIONS), TEXT_FORMAT);
   }
 
   /** With --mode=replica: an unfinished adoption. */
   get adoption(): string {
-    return join(this.#root, ADOPTION_RECORD);
+    return join(this.root.path, ADOPTION_RECORD);
   }
 
   /** With --mode=replica: the last known members of both clusters. */
   get members(): string {
-    return join(this.#root, MEMBER_LISTS);
+    return join(this.root.path, MEMBER_LISTS);
   }
 
   /** With --mode=mirror: the last known members of both clusters, which only /status uses. */
   get memberNames(): AtomicFile<MemberNames> {
-    return new AtomicFile(join(this.#root, MEMBER_NAMES), MEMBER_NAMES_FORMAT);
+    return new AtomicFile(join(this.root.path, MEMBER_NAMES), MEMBER_NAMES_FORMAT);
+  }
+
+  /** Which cluster each list of endpoints stands for, so that any other there is skipped. */
+  get clusterIds(): AtomicFile<StoredClusterIds> {
+    return new AtomicFile(join(this.root.path, CLUSTER_IDS), CLUSTER_IDS_FORMAT);
   }
 
   /** The last good addresses of host names, for when no name server responds. */
   get addresses(): AtomicFile<KnownAddresses> {
-    return new AtomicFile(join(this.#root, KNOWN_ADDRESSES), ADDRESSES_FORMAT);
+    return new AtomicFile(join(this.root.path, KNOWN_ADDRESSES), ADDRESSES_FORMAT);
   }
 
   /** With --mode=replica and --ha: the URLs of the other instances. */
   get instances(): string {
-    return join(this.#root, INSTANCE_LIST);
+    return join(this.root.path, INSTANCE_LIST);
   }
 
   /**
@@ -200,8 +211,8 @@ export class DataDir {
    */
   afterSwitchovers(count: number): DataDir {
     return new DataDir(
-      count === 0 ? this.#root : join(this.#root, `direction-${count}`),
-      this.#root,
+      count === 0 ? this.root.path : join(this.root.path, `direction-${count}`),
+      this.root,
     );
   }
 
@@ -215,8 +226,8 @@ export class DataDir {
       if (number !== undefined) return Number(number) !== count;
       return count > 0 && name !== NAMES.standbyPromoted && this.ownsFile(name);
     };
-    for (const name of (await readdir(this.#root)).filter(isUnused))
-      await rm(join(this.#root, name), { recursive: true, force: true });
+    for (const name of (await readdir(this.root.path)).filter(isUnused))
+      await rm(join(this.root.path, name), { recursive: true, force: true });
   }
 
   /**
@@ -239,6 +250,7 @@ export class DataDir {
       INSTANCE_LIST,
       MEMBER_LISTS,
       MEMBER_NAMES,
+      CLUSTER_IDS,
       ADOPTION_RECORD,
       KNOWN_ADDRESSES,
       MIRROR_DIRECTION,
@@ -248,22 +260,22 @@ export class DataDir {
       records.includes(name) ||
       DIRECTION_FOLDER.test(name) ||
       name.startsWith(FORMER_STATE_PREFIX);
-    for (const name of await readdir(this.#root)) {
-      const path = join(this.#root, name);
+    for (const name of await readdir(this.root.path)) {
+      const path = join(this.root.path, name);
       if (isState(name)) await rm(path, { recursive: true, force: true });
       else if (OLD_SOURCE_FOLDER.test(name)) await rename(path, `${path}-${timestampOf(now)}`);
     }
-    await syncDirectory(this.#root);
+    await syncDirectory(this.root.path);
   }
 
   /** Where `adopt --overwrite` saves the destination's data. Only the operator deletes it. */
   overwrittenFolder(startedAt: Date): string {
-    return join(this.#root, `overwritten-${timestampOf(startedAt)}`);
+    return join(this.root.path, `overwritten-${timestampOf(startedAt)}`);
   }
 
   /** Where a failback or an undo saves the data that it discards. Once complete, only the operator deletes it. */
   failbackFolder(startedAt: Date): string {
-    return join(this.#root, `failback-${timestampOf(startedAt)}`);
+    return join(this.root.path, `failback-${timestampOf(startedAt)}`);
   }
 
   /**
@@ -271,8 +283,8 @@ export class DataDir {
    * direction, because a failback on another instance may lack them. Only the operator deletes it.
    */
   get oldSource(): string {
-    const suffix = this.path === this.#root ? '' : `-${basename(this.path)}`;
-    return join(this.#root, `old-source${suffix}`);
+    const suffix = this.path === this.root.path ? '' : `-${basename(this.path)}`;
+    return join(this.root.path, `old-source${suffix}`);
   }
 
   /**
@@ -280,7 +292,7 @@ export class DataDir {
    * those may be what the operator needs to go back from.
    */
   get timelines(): string {
-    return join(this.#root, 'timelines');
+    return join(this.root.path, 'timelines');
   }
 
   /** The raft log: received entries and the hard state. */

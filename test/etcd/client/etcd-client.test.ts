@@ -70,7 +70,7 @@ test('passes its token to its other connections, but not to another user', async
   const login = { user: 'root', password: 'secret' };
   using client = new EtcdClient({ endpoints: [endpoint], tls: undefined, ...login });
   await client.memberList();
-  using forSnapshot = client.onNewConnection();
+  using forSnapshot = client.onNewConnection(endpoint);
   using reader = forSnapshot.as('reader', 'secret');
   for (const each of [forSnapshot, client.bulk, reader]) await each.memberList();
   expect(tokens).toEqual(['root.1', 'root.1', 'root.1', 'reader.2']);

@@ -62,9 +62,8 @@ function probe(endpoints: string[], signal = new AbortController().signal): Prom
     return opened;
   };
   return runProbe({
-    source: new ProbedEtcd(client('source'), endpoints),
+    source: new ProbedEtcd(client('source')),
     destination: client('destination'),
-    destEndpoints: endpoints,
     filter: new KeyFilter({
       prefixes: [],
       excludePrefixes: [],

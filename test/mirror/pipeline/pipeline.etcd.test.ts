@@ -8,7 +8,7 @@ import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
-import { openDestinationClient } from '../../../src/config/destination-client.ts';
+import { destinationCluster } from '../../../src/clusters/cluster.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
 import { closeLocalState, openLocalState } from '../../../src/storage/data-dir/storage.ts';
@@ -28,7 +28,7 @@ async function replicate(
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-pipeline-'));
   const config = loadConfig({ dataDir, destEndpoints: endpoints }, {});
   const storage = await openLocalState(config.dataDir, NOOP_CLUSTER, 'watch');
-  const client = await openDestinationClient({ config, environment: {}, logger });
+  const client = await destinationCluster({ config, environment: {}, logger }).connect();
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
   const pipeline = new Pipeline(

@@ -9,7 +9,11 @@ import { loadConfig } from '../../../src/config/load.ts';
 import { decodePayload } from '../../../src/etcd/wire/internal-raft-request.ts';
 import { CONFIRM_MS, StandbyMembers } from '../../../src/replica/membership/standby-members.ts';
 import { directedConfig } from '../../../src/replica/records/direction.ts';
-import { currentUrls, knownClustersFile } from '../../../src/replica/records/known-clusters.ts';
+import {
+  currentEndpoints,
+  currentPeerUrls,
+  knownClustersFile,
+} from '../../../src/replica/records/known-clusters.ts';
 import type { PlannedCluster } from '../../../src/replica/records/switchover-record.ts';
 import { findOtherPair } from '../../../src/replica/switchover/same-pair.ts';
 import { requireSameClusters } from '../../../src/server/same-clusters.ts';
@@ -59,7 +63,7 @@ test.each([
   ['a replaced member', 'peerUrls', 'http://m1:2380', 'http://m2:2380,http://m3:2380'],
   ['a cluster that has grown', 'peerUrls', 'http://m2:2380', 'http://m2:2380,http://m3:2380'],
   ['a new standby', 'peerUrls', 'http://m2:2380,http://m9:2380', 'http://m2:2380,http://m9:2380'],
-  ['a replaced endpoint', 'clientUrls', 'm1:2379', 'http://m2:2379,http://m3:2379'],
+  ['a replaced endpoint', 'clientUrls', 'm1:2379', 'm1:2379,http://m2:2379,http://m3:2379'],
   ['a chosen endpoint', 'clientUrls', 'm2:2379', 'm2:2379'],
   ['a load balancer', 'clientUrls', 'http://lb:2379', 'http://lb:2379'],
   ['an endpoint that had TLS', 'clientUrls', 'https://m1:2379', 'https://m1:2379'],
@@ -69,9 +73,23 @@ test.each([
     { ...server(3), clientUrls: ['http://127.0.0.1:2379', 'http://m3:2379'] },
   ];
   const retiredUrls = ['http://m1:2380', 'm1:2379', 'https://m1:2379'];
-  expect(
-    currentUrls(configured.split(','), { clusterId: 1n, members, retiredUrls }, kind).join(),
-  ).toBe(expected);
+  const [urls, source] = [configured.split(','), { clusterId: 1n, members, retiredUrls }];
+  const current =
+    kind === 'peerUrls'
+      ? currentPeerUrls(urls, source)
+      : currentEndpoints(urls, { source }, 'source');
+  expect(current.join()).toBe(expected);
+});
+
+test('an address that both clusters begin to advertise does not replace their endpoints', () => {
+  const behindBalancer = (id: number) => ({
+    clusterId: BigInt(id),
+    members: [{ ...server(id), clientUrls: ['http://lb:2379'] }],
+    retiredUrls: [`m${id}:2379`],
+  });
+  const clusters = { source: behindBalancer(1), standby: behindBalancer(2) };
+  expect(currentEndpoints(['m1:2379'], clusters, 'source')).toEqual(['m1:2379']);
+  expect(currentEndpoints(['m2:2379'], clusters, 'standby')).toEqual(['m2:2379']);
 });
 
 test('the way back has a virtual member for each listener, and every peer URL of the standby', () => {

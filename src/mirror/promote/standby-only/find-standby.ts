@@ -3,7 +3,6 @@ import { utf8ToByteString } from '../../../base/model/bytes.ts';
 import { isActive } from '../../../checkpoint/upstream.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
-import { tryEachEndpoint } from '../../../etcd/client/try-each-endpoint.ts';
 import { ClusterReader } from '../../failback/cluster-reader.ts';
 import { timeOf } from '../../failback/plan.ts';
 import { canReverse, reverseConfig } from '../../failback/reverse-options.ts';
@@ -24,7 +23,7 @@ export async function towardsStandby(context: Context): Promise<Config> {
     try {
       const client = await reader.client(side);
       const prefix = utf8ToByteString(config.checkpointPrefix);
-      return await tryEachEndpoint(client.endpoints, () => listRecords(client, prefix));
+      return await listRecords(client, prefix);
     } catch (error) {
       logger.debug({ side, reason: errorText(error) }, 'could not read checkpoints');
       return undefined;

@@ -1,8 +1,8 @@
 import { randomUUID } from 'node:crypto';
 import { hostname } from 'node:os';
 import type { ByteString } from '../../../base/model/bytes.ts';
+import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
-import { openDestinationClient } from '../../../config/destination-client.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { campaign, readLeader } from '../../ha/leader-key.ts';
 import { fencedBy, Leadership } from '../../ha/leadership.ts';
@@ -34,7 +34,7 @@ export async function tryLock(
   if (lease === undefined) return undefined;
   const { logger } = context;
   const gate = new Leadership({ client, key, instance, ttlSeconds: TTL_SECONDS, logger }, lease);
-  const gated = await openDestinationClient(context, { gate });
+  const gated = await destinationCluster(context).connect({ gate });
   const lost = new AbortController();
   gate.start(successor => lost.abort(fencedBy(successor)));
   return {

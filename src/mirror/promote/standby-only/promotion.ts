@@ -8,10 +8,9 @@ import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts'
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { retry } from '../../../base/util/retry.ts';
+import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
-import { openDestinationClient } from '../../../config/destination-client.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../../etcd/client/try-each-endpoint.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
@@ -137,13 +136,13 @@ export class StandbyOnlyPromotion {
 
   /** Rejects if the source cannot be identified. Later failures are reported in `status`. */
   async run(stopped: AbortSignal): Promise<void> {
-    using client = await openDestinationClient(this.#context);
+    using client = await destinationCluster(this.#context).connect({ expectsCheckpoint: true });
     const { clusterId } = this.#options;
-    const find = (): Promise<StoredRecord> =>
+    const finding =
       clusterId === undefined
         ? findOnlyRecord(client, this.#prefix)
         : readRecord(client, this.#prefix, clusterId);
-    this.#observe(await tryEachEndpoint(this.#context.config.destEndpoints, find));
+    this.#observe(await finding);
     this.#wasOpen = this.#isOpen;
     try {
       if (!this.#wasOpen) {
@@ -359,8 +358,8 @@ export class StandbyOnlyPromotion {
     attempt: () => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> => {
-    const { config, logger } = this.#context;
-    if (this.#request.dryRun) return tryEachEndpoint(config.destEndpoints, attempt);
+    const { logger } = this.#context;
+    if (this.#request.dryRun) return attempt();
     return retry(attempt, { logger, signal, what, maxDelayMs: 2_000 });
   };
 }

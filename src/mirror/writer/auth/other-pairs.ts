@@ -4,7 +4,6 @@ import { checkpointKey, tryDecodeCheckpoint } from '../../../checkpoint/checkpoi
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import { isActive } from '../../../checkpoint/upstream.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { tryEachEndpoint } from '../../../etcd/client/try-each-endpoint.ts';
 import { keyPages } from '../../../etcd/paging/key-pages.ts';
 
 type Client = Pick<EtcdClient, 'range' | 'endpoints'>;
@@ -24,7 +23,7 @@ export async function findPairs(
     after: '' as ByteString,
     keysOnly: true,
     range: request => client.range(request),
-    retry: attempt => tryEachEndpoint(client.endpoints, attempt),
+    retry: attempt => attempt(),
     nameOf: key => (key.endsWith(sourceId.toString(16)) ? key : undefined),
   });
   for await (const page of pages) {

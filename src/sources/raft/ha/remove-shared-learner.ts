@@ -1,8 +1,6 @@
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
+import { destinationCluster, sourceCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
-import { openDestinationClient } from '../../../config/destination-client.ts';
-import { openSourceClient } from '../../../config/source-client.ts';
-import { tryEachEndpoint } from '../../../etcd/client/try-each-endpoint.ts';
 import { removeLearner } from '../../../learner/membership/remove-learner.ts';
 import { listMembers } from '../../../learner/membership/source-members.ts';
 import { leaderKey, learnerRecordKey, readLeader } from '../../../mirror/ha/leader-key.ts';
@@ -21,19 +19,13 @@ export interface SharedLearnerRemoval {
 export async function removeSharedLearner(
   context: Context,
 ): Promise<SharedLearnerRemoval | undefined> {
-  using source = await openSourceClient(context);
-  using destination = await openDestinationClient(context);
-  const { clusterId, members } = await tryEachEndpoint(source.endpoints, () => listMembers(source));
+  using source = await sourceCluster(context).connect();
+  using destination = await destinationCluster(context).connect();
+  const { clusterId, members } = await listMembers(source);
   if (!members.some(({ isLearner }) => isLearner)) return undefined;
   const prefix = utf8ToByteString(context.config.checkpointPrefix);
-  const [{ record }, active] = await tryEachEndpoint(
-    destination.endpoints,
-    async () =>
-      [
-        await readLearnerRecord(destination, learnerRecordKey(prefix, clusterId)),
-        await readLeader(destination, leaderKey(prefix, clusterId)),
-      ] as const,
-  );
+  const { record } = await readLearnerRecord(destination, learnerRecordKey(prefix, clusterId));
+  const active = await readLeader(destination, leaderKey(prefix, clusterId));
   const memberId = members.find(({ id, isLearner }) => isLearner && id === record?.memberId)?.id;
   if (memberId === undefined) return undefined;
   if (active !== undefined) return { memberId, usedBy: active.name };

@@ -43,5 +43,9 @@ export class Http2Calls {
     };
   }
 
+  isConnectedTo(): boolean {
+    return true;
+  }
+
   close(): void {}
 }

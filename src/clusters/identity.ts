@@ -1,0 +1,114 @@
+import { isDeepStrictEqual } from 'node:util';
+import { errorText } from '../base/errors/errors.ts';
+import type { Logger } from '../base/logger.ts';
+import { SerialQueue } from '../base/util/serial-queue.ts';
+import type { Side } from '../config/load.ts';
+import type { AtomicFile } from '../storage/data-dir/atomic-file.ts';
+import type { StoredClusterIds } from '../storage/data-dir/cluster-ids.ts';
+import type { DataDir } from '../storage/data-dir/data-dir.ts';
+import { type Answer, type Choice, chooseCluster, storedIdOf } from './choose-cluster.ts';
+
+/** How long new clients skip the endpoints that another client has just had to skip. */
+const DETOUR_MS = 10_000;
+
+/** What a process knows about the cluster behind one list of endpoints. All its clients share this. */
+export class Identity {
+  readonly endpoints: readonly string[];
+  /** Undefined until an endpoint has answered, unless the data directory has it. */
+  clusterId: bigint | undefined;
+  /** Each endpoint's last answer, which is kept while it is down. */
+  readonly #answers = new Map<string, Answer>();
+  #detour: { readonly endpoint: string; readonly untilMs: number } | undefined;
+
+  constructor(endpoints: readonly string[], clusterId: bigint | undefined) {
+    this.endpoints = endpoints;
+    this.clusterId = clusterId;
+  }
+
+  /** In the order of the endpoints. */
+  get answers(): readonly Answer[] {
+    return this.endpoints.flatMap(endpoint => this.#answers.get(endpoint) ?? []);
+  }
+
+  get foreign(): readonly Answer[] {
+    if (this.clusterId === undefined) return [];
+    return this.answers.filter(({ clusterId }) => clusterId !== 0n && clusterId !== this.clusterId);
+  }
+
+  /** The endpoint at which a new client should start, if not at the first. */
+  get detour(): string | undefined {
+    return performance.now() < (this.#detour?.untilMs ?? 0) ? this.#detour?.endpoint : undefined;
+  }
+
+  takeDetour(endpoint: string): void {
+    this.#detour = { endpoint, untilMs: performance.now() + DETOUR_MS };
+  }
+
+  /** An answer without an ID does not replace one that has it. */
+  record(answer: Answer): void {
+    if (answer.clusterId !== 0n || !this.#answers.has(answer.endpoint))
+      this.#answers.set(answer.endpoint, answer);
+  }
+
+  /** Adopts the cluster that these answers identify, if they identify one. */
+  choose(answers: readonly Answer[], known: bigint | undefined = this.clusterId): Choice {
+    const choice = chooseCluster(this.endpoints, answers, known);
+    if (choice.kind === 'cluster') this.clusterId = choice.clusterId;
+    return choice;
+  }
+}
+
+/** The identities of a pair's clusters, and the file that keeps their IDs for commands and restarts. */
+export class Identities {
+  static readonly #byDataDir = new WeakMap<DataDir, Identities>();
+  readonly #file: AtomicFile<StoredClusterIds>;
+  readonly #byEndpoints = new Map<string, Identity>();
+  readonly #writes = new SerialQueue();
+  #stored: StoredClusterIds = {};
+  #loading: Promise<void> | undefined;
+
+  /** Every configuration that is derived from one set of options gets the same object. */
+  static of({ root }: DataDir): Identities {
+    const identities = Identities.#byDataDir.get(root) ?? new Identities(root.clusterIds);
+    Identities.#byDataDir.set(root, identities);
+    return identities;
+  }
+
+  private constructor(file: AtomicFile<StoredClusterIds>) {
+    this.#file = file;
+  }
+
+  /** Never rejects: a command may run as a user who cannot read the data directory. */
+  load(logger: Logger): Promise<void> {
+    this.#loading ??= this.#file.read().then(
+      stored => this.#apply(stored ?? {}),
+      error => logger.debug({ reason: errorText(error) }, 'ignoring the stored cluster IDs'),
+    );
+    return this.#loading;
+  }
+
+  at(endpoints: readonly string[]): Identity {
+    const key = endpoints.join();
+    const identity =
+      this.#byEndpoints.get(key) ?? new Identity(endpoints, storedIdOf(endpoints, this.#stored));
+    this.#byEndpoints.set(key, identity);
+    return identity;
+  }
+
+  /** Takes effect in this process even if it throws DATA_DIR. */
+  async store(side: Side, endpoints: readonly string[], clusterId: bigint): Promise<void> {
+    const cluster = { cluster_id: clusterId.toString(16), endpoints };
+    if (isDeepStrictEqual(cluster, this.#stored[side])) return;
+    this.#apply({ ...this.#stored, [side]: cluster });
+    await this.#writes.run(() => this.#file.write(this.#stored));
+  }
+
+  #apply(stored: StoredClusterIds): void {
+    for (const identity of this.#byEndpoints.values()) {
+      const clusterId = storedIdOf(identity.endpoints, stored);
+      if (clusterId !== undefined && clusterId !== storedIdOf(identity.endpoints, this.#stored))
+        identity.clusterId = clusterId;
+    }
+    this.#stored = stored;
+  }
+}
