@@ -6,7 +6,7 @@ import { FaultLink } from '../test/kit/fault-link.ts';
 import { until } from '../test/kit/until.ts';
 import { Shell } from '../test/sources/zookeeper/kit/java-client.ts';
 import { BULK, DATA, LEASE_TTL, LEASED, type Sample } from '../test/upgrade/sample.ts';
-import { BULK_KEYS, BULK_VALUE, fillSource, replicate, stop } from './sample-steps.ts';
+import { BULK_KEYS, BULK_VALUE, fillSource, rehearsing, replicate, stop } from './sample-steps.ts';
 
 /** One-way delay to the destination, long enough to kill the process between two of its requests. */
 const SLOW = { delayMs: 250 };
@@ -183,6 +183,25 @@ export async function reversedInPlace(sample: Sample): Promise<void> {
   await sample.destination.put(`${DATA}reversed`, 'yes');
   await sample.source.untilValue(`${DATA}reversed`, 'yes');
   await stop(syncer);
+}
+
+/** Leaves an undo that the checkpoint records, and that the service has not seen. */
+export async function requestedUndo(sample: Sample): Promise<void> {
+  await rehearsing(sample);
+  await sample.output(['promote', '--undo', '--yes', ...sample.runFlags()]);
+}
+
+/** Kills an undo after the service has claimed the checkpoint, and before it has repaired a key. */
+export async function interruptedUndoComparison(sample: Sample): Promise<void> {
+  await requestedUndo(sample);
+  await using link = await slowLinkTo(sample);
+  const syncer = await sample.run(0, [`--dest-endpoints=${link.url}`]);
+  await until(async () => (await sample.checkpoint())?.writer !== 'undo', 'the claim', 180_000);
+  await syncer.kill('SIGKILL');
+  assert(
+    await sample.destination.get(`${DATA}rehearsed`),
+    'the kill missed the comparison; record the sample again',
+  );
 }
 
 async function slowLinkTo({ destination }: Sample): Promise<FaultLink> {

@@ -13,8 +13,10 @@ import {
   interruptedCheck,
   interruptedPromotion,
   interruptedStandbyOnly,
+  interruptedUndoComparison,
   preparedFailback,
   promoted,
+  requestedUndo,
   reversedInPlace,
   reversedMirror,
   twoInstances,
@@ -28,6 +30,7 @@ import {
   interruptedFailback,
   interruptedStandbyPromotion,
   interruptedSwitchover,
+  interruptedUndo,
   promotedStandby,
   reversed,
   takenOver,
@@ -35,7 +38,7 @@ import {
   withPassive,
   withTwoTimelines,
 } from './replica-recipes.ts';
-import { rehearsing, withBacklog } from './sample-steps.ts';
+import { initialized, rehearsing, withBacklog } from './sample-steps.ts';
 import { programOf } from './surface.ts';
 
 interface Recipe extends Partial<Pick<Manifest, 'flags'>>, Pick<Manifest, 'configuration'> {
@@ -108,6 +111,15 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   'mirror-reversed-in-place': { configuration: 'raft', record: reversedInPlace },
   rehearsing: { configuration: 'raft', record: rehearsing },
   'replica-rehearsing': { configuration: 'replica-switchover', record: rehearsing },
+  'undo-requested': { configuration: 'raft', record: requestedUndo },
+  'undo-comparing': { configuration: 'raft', record: interruptedUndoComparison },
+  'replica-undo-saving': { configuration: 'replica-switchover', record: interruptedUndo('saving') },
+  'replica-undo-seeding': {
+    configuration: 'replica-switchover',
+    record: interruptedUndo('seeding'),
+  },
+  init: { configuration: 'raft', record: initialized },
+  'replica-init': { configuration: 'replica-adoption', record: initialized },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;

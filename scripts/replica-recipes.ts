@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import type { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 import { DATA, type Operation, type Sample } from '../test/upgrade/sample.ts';
-import { leaveBacklog, replicate, stop, waitForStep } from './sample-steps.ts';
+import { leaveBacklog, rehearse, replicate, stop, waitForStep } from './sample-steps.ts';
 
 type Recorder = (sample: Sample) => Promise<void>;
 
@@ -34,6 +34,10 @@ export function interruptedFailback(step: string): Recorder {
     await failOver(sample);
     await killDuring(sample, syncer, 'failback', step);
   };
+}
+
+export function interruptedUndo(step: string): Recorder {
+  return async sample => await killDuring(sample, await rehearse(sample), 'promote --undo', step);
 }
 
 /** Leaves instance 0 as the former active instance, and instance 1 as a warm passive one. */
@@ -171,7 +175,8 @@ async function killDuring(
 ): Promise<void> {
   await sample.untilReadyFor(operation);
   const interrupt = new AbortController();
-  const command = sample.command([operation, '--yes', ...sample.operatorFlags()], interrupt.signal);
+  const args = [...operation.split(' '), '--yes', ...sample.operatorFlags()];
+  const command = sample.command(args, interrupt.signal);
   await waitForStep(() => recordedStep(sample), step);
   await syncer.kill('SIGKILL');
   interrupt.abort();
@@ -186,6 +191,6 @@ async function killDuring(
 function recordedStep(sample: Sample): string | undefined {
   const path = join(sample.dataDir(), 'switchover.json');
   if (!existsSync(path)) return undefined;
-  const { pending, failback } = JSON.parse(readFileSync(path, 'utf8'));
-  return (pending?.progress ?? failback)?.step;
+  const { pending, failback, undo } = JSON.parse(readFileSync(path, 'utf8'));
+  return (pending?.progress ?? failback ?? undo?.pending)?.step;
 }

@@ -1,8 +1,11 @@
 // The steps that the recipes of record-samples.ts have in common.
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Syncer } from '../test/kit/syncer.ts';
-import { BULK, DATA, LEASE_TTL, LEASED, type Sample } from '../test/upgrade/sample.ts';
+import { until } from '../test/kit/until.ts';
+import { BULK, DATA, INIT_FILE, LEASE_TTL, LEASED, type Sample } from '../test/upgrade/sample.ts';
 import type { SampleServer } from '../test/upgrade/sample-server.ts';
 
 export const BULK_KEYS = Array.from({ length: BULK.keys }, (_, i) => `${BULK.prefix}${1_000 + i}`);
@@ -55,8 +58,8 @@ export async function withBacklog(sample: Sample): Promise<void> {
   await leaveBacklog(await sample.run(), sample.source, sample.destination);
 }
 
-/** Leaves a rehearsal open, with a write at each cluster that the other one lacks. */
-export async function rehearsing(sample: Sample): Promise<void> {
+/** Starts a rehearsal, and gives each cluster a write that the other one lacks. */
+export async function rehearse(sample: Sample): Promise<Syncer> {
   const syncer = await replicate(sample);
   await sample.operate(['promote', '--rehearsal', '--yes', ...sample.promotionFlags]);
   await sample.destination.put(`${DATA}rehearsed`, 'yes');
@@ -64,7 +67,34 @@ export async function rehearsing(sample: Sample): Promise<void> {
   await sample.source.put(`${DATA}backlog`, 'second');
   const { raftIndex } = await sample.source.call<{ raftIndex: string }>('maintenance/status', {});
   await syncer.until(({ positions }) => positions.durable >= Number(raftIndex));
-  await stop(syncer);
+  return syncer;
+}
+
+export async function rehearsing(sample: Sample): Promise<void> {
+  await stop(await rehearse(sample));
+}
+
+/** Replicates with the file that `init` writes. The source has a host name, whose address is stored. */
+export async function initialized(sample: Sample): Promise<void> {
+  const { source, destination } = sample;
+  await fillSource(sample);
+  const byName = source.clientUrl.replace('127.0.0.1', 'localhost');
+  const flags = sample.runFlags().map(flag => flag.replace(source.clientUrl, byName));
+  await sample.output(['init', ...flags]);
+  const interrupt = new AbortController();
+  const service = sample.command(['run', `--config=${INIT_FILE}`], interrupt.signal);
+  await sample.untilReplicating(sample.operatorFlags());
+  await source.put(`${DATA}followed`, 'yes');
+  await destination.untilValue(`${DATA}followed`, 'yes');
+  const addresses = join(sample.dataDir(), 'addresses.json');
+  await until(() => readFileSync(addresses, 'utf8').includes('localhost'), 'the stored address');
+  await until(async () => {
+    const { history } = JSON.parse(await sample.operate(['status', '--json']));
+    return history.windows.length === 1;
+  }, 'the first snapshot of the history');
+  interrupt.abort();
+  const { exitCode, stderr } = await service;
+  assert.equal(exitCode, 0, stderr);
 }
 
 /** Returns once `readStep` returns the step, or after a minute. */

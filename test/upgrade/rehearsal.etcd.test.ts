@@ -1,15 +1,20 @@
-// @module-tag nightly
+// @module-tag ci
 
-// Upgrades during a rehearsal. The tests assert only what an operator can observe.
+// Upgrades during a rehearsal or its undo. The tests assert only what an operator can observe.
 import { describe, expect, test } from 'vitest';
+import { longTest } from '../kit/long.ts';
+import type { Syncer } from '../kit/syncer.ts';
 import * as mirror from './mirror-checks.ts';
 import * as replica from './replica-checks.ts';
-import { DATA, Sample } from './sample.ts';
+import { DATA, LEASED, Sample } from './sample.ts';
+import { savedValues } from './saved-writes.ts';
+import { testFrom } from './test-from.ts';
 
 const REHEARSED = `${DATA}rehearsed`;
 const BACKLOG = `${DATA}backlog`;
+const RELEASES = { '34c12d7': longTest, '0061478': test };
 
-async function resumeRehearsal(sample: Sample) {
+async function resumeRehearsal(sample: Sample): Promise<Syncer> {
   const syncer = await sample.run();
   await syncer.until(({ phase }) => phase === 'rehearsing');
   expect((await sample.destination.get(REHEARSED))?.value).toBe('yes');
@@ -17,30 +22,98 @@ async function resumeRehearsal(sample: Sample) {
   return syncer;
 }
 
-describe.concurrent('34c12d7: a rehearsal stays open', () => {
-  test('checkpoint 7: an undo returns to replication', async () => {
-    await using sample = await Sample.restore('34c12d7/rehearsing');
-    expect(await sample.checkpointFormat()).toBe(7);
-    const syncer = await resumeRehearsal(sample);
-    await sample.output(['promote', '--undo', '--yes', ...sample.runFlags()]);
-    await mirror.expectReplicating(sample, syncer);
-    await mirror.expectEqual(sample);
-  });
+/** Expects that the standby has the source's write, and that its own was saved and discarded. */
+async function expectDiscarded(sample: Sample): Promise<void> {
+  expect(await sample.destination.get(REHEARSED)).toBeUndefined();
+  expect((await sample.destination.get(BACKLOG))?.value).toBe('second');
+  expect(savedValues(sample)).toEqual(['yes']);
+}
 
-  test('switchover record 2, replica record 3, promotion key 2: an undo returns to replication', async () => {
-    await using sample = await Sample.restore('34c12d7/replica-rehearsing');
-    const syncer = await resumeRehearsal(sample);
-    await sample.operate(['promote', '--undo', '--yes']);
-    await replica.expectReplicating(sample, syncer, 0);
-  });
+/** Also expects that the status still has the duration that the release measured. */
+async function expectUndone(sample: Sample, syncer: Syncer): Promise<void> {
+  await syncer.until(({ rehearsal }) => rehearsal?.ended_at !== undefined);
+  expect((await syncer.status()).rehearsal?.failover_seconds).toBeTypeOf('number');
+  await expectDiscarded(sample);
+  await mirror.expectEqual(sample);
+}
+
+describe.concurrent('a rehearsal stays open', () => {
+  testFrom(
+    RELEASES,
+    'checkpoint 7, rehearsal key 1: an undo returns to replication',
+    async release => {
+      await using sample = await Sample.restore(`${release}/rehearsing`);
+      expect(await sample.checkpointFormat()).toBe(7);
+      const syncer = await resumeRehearsal(sample);
+      await sample.output(['promote', '--undo', '--yes', ...sample.runFlags()]);
+      await mirror.expectReplicating(sample, syncer);
+      await expectUndone(sample, syncer);
+    },
+  );
+
+  testFrom(
+    RELEASES,
+    'switchover record 2, replica record 3: an undo returns to replication',
+    async release => {
+      await using sample = await Sample.restore(`${release}/replica-rehearsing`);
+      const syncer = await resumeRehearsal(sample);
+      await sample.operate(['promote', '--undo', '--yes']);
+      await replica.expectReplicating(sample, syncer, 0);
+      await expectUndone(sample, syncer);
+    },
+  );
 
   for (const name of ['rehearsing', 'replica-rehearsing'])
-    test(`${name}: a failover has the source's writes instead of the rehearsal's`, async () => {
-      await using sample = await Sample.restore(`34c12d7/${name}`);
-      await sample.source.stop();
-      await resumeRehearsal(sample);
-      await sample.operate(['promote', '--accept-loss', ...sample.promotionFlags]);
-      expect(await sample.destination.get(REHEARSED)).toBeUndefined();
-      expect((await sample.destination.get(BACKLOG))?.value).toBe('second');
+    testFrom(
+      { ...RELEASES, '0061478': longTest },
+      `${name}: a failover has the source's writes instead of the rehearsal's`,
+      async release => {
+        await using sample = await Sample.restore(`${release}/${name}`);
+        await sample.source.stop();
+        await resumeRehearsal(sample);
+        await sample.operate(['promote', '--accept-loss', ...sample.promotionFlags]);
+        await expectDiscarded(sample);
+      },
+    );
+
+  testFrom(
+    RELEASES,
+    'promotion key 2: promote --standby-only needs --accept-incomplete',
+    async release => {
+      await using sample = await Sample.restore(`${release}/replica-rehearsing`);
+      const { source, destination } = sample;
+      await source.stop();
+      await destination.untilValue(REHEARSED, 'yes');
+      const flags = ['--mode=replica', `--standby-peers=${destination.peerUrl}`];
+      const promote = ['promote', '--standby-only', '--accept-loss', ...flags];
+      const { exitCode, stdout, stderr } = await sample.command(promote);
+      expect(exitCode, stderr).toBe(3);
+      expect(stdout + stderr).toContain('--accept-incomplete');
+      await sample.output([...promote, '--accept-incomplete']);
+      expect((await destination.get(REHEARSED))?.value).toBe('yes');
+    },
+  );
+});
+
+describe.concurrent('0061478: run finishes an interrupted undo', () => {
+  for (const [step, define] of Object.entries({ requested: longTest, comparing: test }))
+    define(`mirror mode, ${step}: the keys are not copied again`, async () => {
+      await using sample = await Sample.restore(`0061478/undo-${step}`);
+      const before = await sample.destination.keys(DATA);
+      const syncer = await sample.run();
+      await mirror.expectReplicating(sample, syncer);
+      await expectUndone(sample, syncer);
+      const changed = mirror.changedKeys(before, await sample.destination.keys(DATA));
+      // The undo raises the lease's TTL again, which rewrites its key.
+      expect(changed).toEqual([BACKLOG, LEASED, mirror.NEW_KEY, REHEARSED]);
+    });
+
+  for (const [step, define] of Object.entries({ saving: longTest, seeding: test }))
+    define(`replica mode, ${step}: the standby returns to the source's revisions`, async () => {
+      await using sample = await Sample.restore(`0061478/replica-undo-${step}`);
+      const syncer = await sample.run();
+      await replica.expectReplicating(sample, syncer, 0);
+      await expectUndone(sample, syncer);
+      await replica.expectNotSeeded(sample.source);
     });
 });

@@ -17,7 +17,7 @@ import { text } from 'node:stream/consumers';
 import { killOnExit } from '../kit/at-end.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { onLoopback } from '../kit/cluster.ts';
-import { MAIN } from '../kit/main-file.ts';
+import { MAIN, NO_LOCAL_SERVICES } from '../kit/main-file.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
@@ -35,6 +35,8 @@ export const LEASED = `${DATA}leased`;
 export const LEASE_TTL = 300;
 /** A snapshot, or a comparison of values, transfers at least twice this. */
 export const FAR_LESS_THAN_A_COPY = (BULK.keys * BULK.valueBytes) / 2;
+/** The configuration that `init` writes, relative to the sample's folder. */
+export const INIT_FILE = 'etcd-syncer.yaml';
 
 const ETCD_VERSION = '3.5.30';
 const MANIFEST = 'sample.json';
@@ -80,7 +82,12 @@ export interface Manifest {
   readonly flags: readonly string[];
 }
 
-export type Operation = 'switchover' | 'failback';
+export type Operation = 'switchover' | 'failback' | 'promote --undo';
+
+interface StoredCheckpoint {
+  readonly format: number;
+  readonly writer: string;
+}
 
 export interface CommandResult {
   readonly exitCode: number | null;
@@ -266,15 +273,20 @@ export class Sample implements AsyncDisposable {
     return syncer;
   }
 
-  /**
-   * The flags that select the configuration written by a failback in mirror mode. They override only
-   * its two paths, which name the temporary folder that the sample was recorded in.
-   */
+  /** The flags that select the configuration written by a failback in mirror mode. */
   reverseConfigFlags(): string[] {
     const folder = readdirSync(this.dataDir()).find(name => name.startsWith('config-from-'));
     assert(folder !== undefined, 'no failback has written a configuration');
+    return this.configFlags(join(this.dataDir(), folder, 'config.yaml'));
+  }
+
+  /**
+   * The flags that select a recorded configuration. They override only its two paths, which name the
+   * temporary folder that the sample was recorded in.
+   */
+  configFlags(file: string): string[] {
     return [
-      `--config=${join(this.dataDir(), folder, 'config.yaml')}`,
+      `--config=${file}`,
       `--data-dir=${this.dataDir()}`,
       `--http-token-file=${join(this.dir, 'token')}`,
     ];
@@ -288,6 +300,7 @@ export class Sample implements AsyncDisposable {
   ): Promise<CommandResult> {
     const child = spawn(process.execPath, [this.#program, ...args], {
       cwd: this.dir,
+      env: { ...process.env, ...NO_LOCAL_SERVICES },
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     killOnExit(child);
@@ -310,10 +323,18 @@ export class Sample implements AsyncDisposable {
     return await this.output([...args, ...this.operatorFlags(instance)]);
   }
 
+  /** Waits for the service that `status` finds with these flags. */
+  async untilReplicating(flags: readonly string[]): Promise<void> {
+    await until(async () => {
+      const { stdout } = await this.command(['status', '--json', ...flags]);
+      return JSON.parse(stdout).phase === 'replicating';
+    }, 'the phase `replicating`');
+  }
+
   /** Waits until a dry run of the operation finds no blocker. */
   async untilReadyFor(operation: Operation, instance = 0): Promise<void> {
     await until(async () => {
-      await this.operate([operation, '--dry-run'], instance);
+      await this.operate([...operation.split(' '), '--dry-run'], instance);
       return true;
     }, `a ${operation} to be possible`);
   }
@@ -321,14 +342,18 @@ export class Sample implements AsyncDisposable {
   /** Runs the operation to completion, as soon as nothing blocks it. */
   async perform(operation: Operation, instance = 0): Promise<void> {
     await this.untilReadyFor(operation, instance);
-    await this.operate([operation, '--yes'], instance);
+    await this.operate([...operation.split(' '), '--yes'], instance);
   }
 
   /** The format number of the checkpoint at a server. */
   async checkpointFormat(server = this.destination): Promise<number | undefined> {
+    return (await this.checkpoint(server))?.format;
+  }
+
+  async checkpoint(server = this.destination): Promise<StoredCheckpoint | undefined> {
     const keys = [...(await server.keys('__etcd_syncer__/'))];
     const [, checkpoint] = keys.find(([key]) => /^[^/]+\/[0-9a-f]+$/.test(key)) ?? [];
-    return checkpoint && (JSON.parse(checkpoint.value) as { format: number }).format;
+    return checkpoint && (JSON.parse(checkpoint.value) as StoredCheckpoint);
   }
 
   /** Stops all servers and writes the archive. Needs GNU tar. */

@@ -1,0 +1,39 @@
+// @module-tag ci
+
+// Upgrades of a pair that `init` has set up.
+import { describe, expect, test } from 'vitest';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
+import { longTest } from '../kit/long.ts';
+import { KEEP_HISTORY } from './history-commands.ts';
+import { expectNoCopy, NEW_KEY } from './mirror-checks.ts';
+import { expectNotSeeded } from './replica-checks.ts';
+import { DATA, INIT_FILE, Sample } from './sample.ts';
+
+async function expectReplicatingWithFile(sample: Sample): Promise<void> {
+  const flags = sample.configFlags(INIT_FILE);
+  const service = sample.command(['run', ...flags, KEEP_HISTORY]);
+  const replicates = async (): Promise<undefined> => {
+    await sample.untilReplicating(flags);
+    await sample.source.put(NEW_KEY, 'after the upgrade');
+    await sample.destination.untilValue(NEW_KEY, 'after the upgrade');
+  };
+  expect(await Promise.race([service, replicates()]), 'the exit of run').toBeUndefined();
+}
+
+describe.concurrent('0061478: run continues with the configuration that init wrote', () => {
+  test('mirror mode, addresses 1', async () => {
+    await using sample = await Sample.restore('0061478/init');
+    // Read directly, because the program uses the file only while no name server responds.
+    expect(await new DataDir(sample.dataDir()).addresses.read()).toEqual({
+      localhost: ['127.0.0.1'],
+    });
+    await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
+  });
+
+  longTest('replica mode', async () => {
+    await using sample = await Sample.restore('0061478/replica-init');
+    await expectReplicatingWithFile(sample);
+    expect(await sample.destination.keys(DATA)).toEqual(await sample.source.keys(DATA));
+    await expectNotSeeded(sample.destination);
+  });
+});
