@@ -1,0 +1,112 @@
+import type { PrimaryRecord, Roles } from './record.ts';
+
+/* Decides from what two clusters say which one is the primary. Pure. */
+
+export const PAIR_SIDES = ['source', 'destination'] as const;
+export type PairSide = (typeof PAIR_SIDES)[number];
+
+/** Evidence that a cluster is another's standby. */
+export interface Following {
+  readonly source: bigint;
+  readonly state: 'following' | 'rehearsing' | 'promoting';
+}
+
+/** What one cluster says, about all pairs that it is part of or has copied. */
+export interface ClusterView {
+  /** undefined if the cluster has never responded. */
+  readonly clusterId: bigint | undefined;
+  readonly records: readonly PrimaryRecord[];
+  /** The pairs whose record cannot be decoded. Their IDs are in no particular order. */
+  readonly unreadable: readonly Roles[];
+  readonly follows: readonly Following[];
+}
+
+export type PairView = Readonly<Record<PairSide, ClusterView>>;
+
+/** A record, and the cluster that it names. */
+export interface Claim {
+  readonly primary: PairSide;
+  readonly record: PrimaryRecord;
+}
+
+export interface PrimaryDecision {
+  /** undefined in a conflict, during which clients stay where they are. */
+  readonly primary: PairSide | undefined;
+  /** The winning record; undefined in a conflict, or if the pair has none. */
+  readonly record: PrimaryRecord | undefined;
+  /** True if clients may be sent to the primary: its record is open, and it is no standby. */
+  readonly isOpen: boolean;
+  readonly conflict?: string;
+}
+
+/** The view of a cluster that does not respond. */
+export function unseen(clusterId?: bigint): ClusterView {
+  return { clusterId, records: [], unreadable: [], follows: [] };
+}
+
+export function otherSide(side: PairSide): PairSide {
+  return side === 'source' ? 'destination' : 'source';
+}
+
+/** Returns how a cluster follows the other one, or any cluster if the other's ID is unknown. */
+export function standbyState(pair: PairView, side: PairSide): Following['state'] | undefined {
+  return pair[side].follows.find(({ source }) => mayBe(pair[otherSide(side)], source))?.state;
+}
+
+/** @param remembered an earlier winner, so that neither silence nor a restore leads back in time */
+export function decidePrimary(pair: PairView, remembered?: Claim): PrimaryDecision {
+  const claims = PAIR_SIDES.flatMap(side => claimsAt(pair, side));
+  if (remembered && fits(pair, remembered.primary, remembered.record)) claims.push(remembered);
+  const epoch = Math.max(0, ...claims.map(({ record }) => record.epoch));
+  const latest = claims.filter(({ record }) => record.epoch === epoch);
+  const conflict = findConflict(pair, latest);
+  if (conflict !== undefined)
+    return { primary: undefined, record: undefined, isOpen: false, conflict };
+  const { primary = 'source', record } = latest[0] ?? {};
+  const isOpen = record?.isOpen !== false && standbyState(pair, primary) === undefined;
+  return { primary, record, isOpen };
+}
+
+function claimsAt(pair: PairView, holder: PairSide): Claim[] {
+  const state = standbyState(pair, holder);
+  const other = otherSide(holder);
+  return pair[holder].records.flatMap(record => {
+    const hasEqualIds = record.primary === record.standby;
+    const namesHolder = hasEqualIds
+      ? !record.isAtStandby
+      : record.primary === pair[holder].clusterId;
+    // An unfinished promotion has decided nothing yet, and a clone's standby may hold a mere copy.
+    const isVoid = namesHolder && (hasEqualIds ? state !== undefined : state === 'promoting');
+    const primary = namesHolder ? holder : other;
+    return !isVoid && fits(pair, primary, record) ? [{ primary, record }] : [];
+  });
+}
+
+function findConflict(pair: PairView, [first, ...others]: readonly Claim[]): string | undefined {
+  const isOfPair = (ids: Roles): boolean => PAIR_SIDES.some(side => fits(pair, side, ids));
+  const damaged = PAIR_SIDES.find(side => pair[side].unreadable.some(isOfPair));
+  if (damaged !== undefined)
+    return `the primary record at the ${damaged} is damaged, or is from a newer release`;
+  if (first === undefined) return findReplacedCluster(pair);
+  const agrees = ({ primary, record }: Claim): boolean =>
+    primary === first.primary && record.isOpen === first.record.isOpen;
+  if (others.every(agrees)) return undefined;
+  return `two different primary records have epoch ${first.record.epoch}`;
+}
+
+/** A restore can give a cluster a new ID. That must not make a promoted pair look like a new one. */
+function findReplacedCluster({ source, destination }: PairView): string | undefined {
+  const wasPromoted = destination.records.some(
+    ({ primary, standby }) => primary === destination.clusterId || standby === source.clusterId,
+  );
+  if (!wasPromoted || destination.follows.length > 0) return undefined;
+  return 'the destination was promoted, but its primary record has other cluster IDs than this pair';
+}
+
+function fits(pair: PairView, side: PairSide, { primary, standby }: Roles): boolean {
+  return mayBe(pair[side], primary) && mayBe(pair[otherSide(side)], standby);
+}
+
+function mayBe({ clusterId }: ClusterView, id: bigint): boolean {
+  return clusterId === undefined || clusterId === id;
+}

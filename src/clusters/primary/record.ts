@@ -1,0 +1,86 @@
+import * as z from 'zod';
+import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { decodeJson, HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
+
+/* The format of the key that names a pair's primary. See docs/reference/primary-record.md. */
+
+const FORMAT = 1;
+/** Far beyond any clock, and far enough from the largest safe integer to be raised. */
+const MAX_EPOCH = 2 ** 52;
+const CAUSES = ['promotion', 'switchover', 'undo', 'confirmation', 'observation'] as const;
+
+/** The cluster IDs of a pair. They may be equal. */
+export interface Roles {
+  readonly primary: bigint;
+  readonly standby: bigint;
+}
+
+export interface PrimaryRecord extends Roles {
+  readonly epoch: number;
+  readonly cause: (typeof CAUSES)[number];
+  /** False while clients must wait for the operator's confirmation. */
+  readonly isOpen: boolean;
+  /** True if it was written to the standby. Only this tells clusters with equal IDs apart. */
+  readonly isAtStandby?: boolean | undefined;
+  /** Mirror mode: the time of this cluster's last promotion, which must not be recorded again. */
+  readonly promotedMs?: number | undefined;
+}
+
+const STORED = z.object({
+  format: z.literal(FORMAT),
+  epoch: z.int().min(1).max(MAX_EPOCH),
+  primary: HEX_ID,
+  standby: HEX_ID,
+  cause: z.enum(CAUSES),
+  open: z.boolean(),
+  at_standby: z.boolean().optional(),
+  promoted_ms: NATURAL.optional(),
+});
+
+/** The prefix of all pairs' records. */
+export function primaryPrefix(checkpointPrefix: string): ByteString {
+  return utf8ToByteString(`${checkpointPrefix}primary/`);
+}
+
+/** The key is the same in both directions. */
+export function primaryKey(checkpointPrefix: string, { primary, standby }: Roles): ByteString {
+  const ids = primary < standby ? [primary, standby] : [standby, primary];
+  return (primaryPrefix(checkpointPrefix) + ids.map(id => id.toString(16)).join('-')) as ByteString;
+}
+
+/**
+ * Returns an epoch above all that are known. The clock puts it above the unknown ones too: a failover
+ * cannot ask the lost cluster, and a restore makes a cluster forget its latest record.
+ */
+export function nextEpoch(nowMs: number, ...known: readonly (number | undefined)[]): number {
+  return Math.min(MAX_EPOCH, Math.max(Math.floor(nowMs), ...known.map((epoch = 0) => epoch + 1)));
+}
+
+export function encodePrimaryRecord(record: PrimaryRecord): Uint8Array {
+  const stored: z.input<typeof STORED> = {
+    format: FORMAT,
+    epoch: record.epoch,
+    primary: record.primary.toString(16),
+    standby: record.standby.toString(16),
+    cause: record.cause,
+    open: record.isOpen,
+    at_standby: record.isAtStandby || undefined,
+    promoted_ms: record.promotedMs,
+  };
+  return Buffer.from(JSON.stringify(stored));
+}
+
+/** Returns undefined if the value is malformed, or has an unknown format. */
+export function decodePrimaryRecord(value: Uint8Array): PrimaryRecord | undefined {
+  const stored = decodeJson(STORED, value);
+  if (stored === undefined) return undefined;
+  const { format: _, open, at_standby, promoted_ms, ...rest } = stored;
+  return { ...rest, isOpen: open, isAtStandby: at_standby, promotedMs: promoted_ms };
+}
+
+export const CLOSED = 'the primary record is closed to clients';
+
+/** Tells the operator how to open a closed record. */
+export function describeClosed(primary: bigint): string {
+  return `${CLOSED}, because Kubernetes' API servers may hold revisions or watches of the old primary: stop all of them, run \`etcd-syncer promote --confirm-primary=${primary.toString(16)}\`, and start them again`;
+}
