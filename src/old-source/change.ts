@@ -1,4 +1,5 @@
 import type { ByteString } from '../base/model/bytes.ts';
+import { primaryPrefix } from '../clusters/primary/record.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 
@@ -16,7 +17,8 @@ export type HasEnded = (lease: bigint) => boolean;
 
 /** Returns a test for the keys that were replicated. Only their changes are saved. */
 export function replicatedKeys(config: Config): (key: ByteString) => boolean {
-  if (config.mode === 'replica') return () => true;
+  const records = primaryPrefix(config.checkpointPrefix);
+  if (config.mode === 'replica') return key => !key.startsWith(records);
   const filter = keyFilterOf(config);
   return key => filter.map(key) !== undefined;
 }

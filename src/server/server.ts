@@ -25,6 +25,7 @@ import { CertificateWatch } from './status/probes/certificate-watch.ts';
 import { EndpointWatch } from './status/probes/endpoint-watch.ts';
 import { etcdProbes } from './status/probes/etcd-probes.ts';
 import { watchNames } from './status/probes/name-watch.ts';
+import { PrimaryWatch } from './status/probes/primary-watch.ts';
 import { WorkspaceWatch } from './status/probes/workspace-watch.ts';
 import { CaughtUpTime } from './status/progress/caught-up-time.ts';
 import { ReplicatedTime } from './status/progress/replicated-time.ts';
@@ -50,6 +51,7 @@ export class Server<M extends Mode = Mode> {
   readonly #blackHoles: BlackHoleWatch;
   readonly #workspace: WorkspaceWatch;
   readonly #caughtUp: CaughtUpTime;
+  readonly #primary: PrimaryWatch;
   readonly #endpoints = new EndpointWatch();
   readonly #verdicts = new VerdictTracker();
   readonly #replicated = new ReplicatedTime();
@@ -99,6 +101,8 @@ export class Server<M extends Mode = Mode> {
     this.#blackHoles = new BlackHoleWatch({ status, probes, errors, logger });
     this.#workspace = new WorkspaceWatch(config.dataDir.path);
     this.#caughtUp = new CaughtUpTime(currentConfig);
+    const { openDestination } = this.mode;
+    this.#primary = new PrimaryWatch(this.#context, { status, currentConfig, openDestination });
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions),
@@ -145,6 +149,7 @@ export class Server<M extends Mode = Mode> {
         await using _workspace = this.#workspace.start();
         await using _caughtUp = this.#caughtUp.start(this.#context.logger);
         await using _endpoints = this.#endpoints.start(this.#context);
+        await using _primary = this.#primary.start();
         await using _history = history?.start();
         // A promotion ends a passive instance, through which `promote` may be following it.
         await this.mode.run().finally(() => this.#forwarder.idle(signal));
@@ -201,6 +206,7 @@ export class Server<M extends Mode = Mode> {
       ...(history && { history }),
       ...(promotion && { promotion }),
       ...(mismatch !== undefined && { config_error: mismatch }),
+      primary_record: this.#primary.statusIn({ ...common, ...(promotion && { promotion }) }),
       workspace: this.#workspace.status,
     };
     const nowMs = Date.now();

@@ -4,6 +4,7 @@ import { KeyFilter } from '../../base/model/key-filter.ts';
 import { checkpointKey, filterHash } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
+import { primaryPrefix } from '../../clusters/primary/record.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
@@ -32,7 +33,10 @@ export function findMapping(
   const refuse = (reason: string): SyncerError => refusal(cluster, reason);
   if (allowedId !== undefined && ![allowedId, 0n].includes(clusterId))
     throw refuse(`not to ${wanted}`);
-  if (isOriginOf(cluster, timeline)) return key => key;
+  // Undoing a write of the primary record would send clients back to the old primary.
+  const records = primaryPrefix(config.checkpointPrefix);
+  const sameName: Mapping = key => (key.startsWith(records) ? undefined : key);
+  if (isOriginOf(cluster, timeline)) return sameName;
 
   const checkpoint = checkpoints.find(each => each.clusterId === timeline.clusterId);
   const [from, to] = [sideOf(cluster, timeline.clusterId), sideOf(cluster, clusterId)];
@@ -60,7 +64,7 @@ export function findMapping(
     throw refuse('a mirror with other prefixes than these: pass the --config of its `run`');
   // A cluster that is no longer part of the pair was the predecessor of the configured source.
   const origin = from ?? (config.hasSwappedLogins ? 'destination' : 'source');
-  if (origin === (to ?? origin) && checkpoint === undefined) return key => key;
+  if (origin === (to ?? origin) && checkpoint === undefined) return sameName;
   if (to === 'source') return key => (filter.isTarget(key) ? filter.unmap(key) : undefined);
   return key => filter.map(key);
 }

@@ -82,6 +82,7 @@ Exit code 0: promoted, or ready in a dry run; 3: failed or not ready, with the r
 interface PromoteFlags extends StandbyOnlyFlags {
   readonly rehearsal?: boolean;
   readonly undo?: boolean;
+  readonly confirmPrimary?: bigint;
   readonly yes?: boolean;
   readonly standbyOnly?: boolean;
   readonly fenceCommand?: string;
@@ -123,6 +124,22 @@ export function promoteCommand(parent: Command): void {
         "end a rehearsal, or take back a promotion: save and discard the standby's own writes, and catch up",
       ).conflicts(['rehearsal', 'acceptLoss', 'standbyOnly', 'check', 'bumpRevision']),
     )
+    .addOption(
+      new Option(
+        '--confirm-primary <hex>',
+        'only record that this cluster is the primary, and that clients may switch to it',
+      )
+        .argParser(parseClusterId)
+        .conflicts([
+          'dryRun',
+          'rehearsal',
+          'undo',
+          'acceptLoss',
+          'standbyOnly',
+          'check',
+          'bumpRevision',
+        ]),
+    )
     .option('--yes', 'with --rehearsal or --undo: do not ask for confirmation')
     .addOption(
       new Option(
@@ -132,7 +149,7 @@ export function promoteCommand(parent: Command): void {
     )
     .option(
       '--cluster-id <hex>',
-      "with --standby-only in mirror mode: the source's cluster ID, if the destination has several sources or no readable checkpoint. With --undo: the standby's, to confirm",
+      "with --standby-only in mirror mode: the source's cluster ID, if the destination has several sources or no readable checkpoint. With --undo: the standby's, to confirm. With --confirm-primary: the other cluster's, if it is unknown",
       parseClusterId,
     )
     .option(
@@ -183,6 +200,14 @@ export function promoteCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & PromoteFlags) => {
       validateFlags(options);
+      if (options.confirmPrimary !== undefined) {
+        const { confirm } = await import('./confirm-primary.ts');
+        return await confirm(
+          withReadableLog(configOf(options), options),
+          options.confirmPrimary,
+          options,
+        );
+      }
       if (options.undo) {
         if (!(await undo(options))) process.exitCode = EXIT_NOT_READY;
         return;
@@ -206,7 +231,8 @@ function withReadableLog(config: Config, { json }: PromoteFlags): Config {
 function validateFlags(flags: PromoteFlags): void {
   const { standbyOnly, clusterId, acceptIncomplete, fenceCommand, fenceTimeout } = flags;
   const invalid = (text: string): SyncerError => new SyncerError('CONFIG_INVALID', text);
-  if (!standbyOnly && ((clusterId !== undefined && !flags.undo) || acceptIncomplete))
+  const takesId = flags.undo || flags.confirmPrimary !== undefined;
+  if (!standbyOnly && ((clusterId !== undefined && !takesId) || acceptIncomplete))
     throw invalid('--cluster-id and --accept-incomplete need --standby-only');
   if (fenceCommand === '') throw invalid('--fence-command must name a program');
   if (fenceTimeout === 0) throw invalid('--fence-timeout must be at least 1');

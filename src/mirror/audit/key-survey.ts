@@ -18,6 +18,10 @@ const MAX_SKIPPED = 1_000;
 
 type Keys = Pick<StateReader, 'scanKeys'>;
 
+export function isKubernetesObject(value: Uint8Array): boolean {
+  return Buffer.from(value.subarray(0, KUBERNETES_MAGIC.length)).toString() === KUBERNETES_MAGIC;
+}
+
 /** Says what kind of keys the pair replicates, from the first key under each prefix. */
 export class KeySurvey {
   /** undefined until the first update. */
@@ -38,8 +42,7 @@ export class KeySurvey {
     for (const prefix of prefixes.length > 0 ? prefixes : this.#filter.sourcePrefixes) {
       const first = this.#firstUnder(prefix, state);
       if (first !== undefined) this.#matched.add(prefix);
-      isKubernetes ||=
-        Buffer.from(first?.value.subarray(0, 4) ?? []).toString() === KUBERNETES_MAGIC;
+      isKubernetes ||= first !== undefined && isKubernetesObject(first.value);
     }
     const unmatched = prefixes.filter(prefix => !this.#matched.has(prefix));
     // One empty prefix among several may be waiting for its keys. A wildcard is a mistake.

@@ -21,6 +21,7 @@ import { hasRevisions } from '../guards/revisions.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';
 import type { RetireResult } from '../source/stream.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
+import { announcePrimary } from './announce-primary.ts';
 import { retryHeldAuth } from './held-auth.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
@@ -114,6 +115,7 @@ export class MirrorPromotion {
   #keepaliveDelays: ReadonlyMap<bigint, number> = new Map();
   #sideChecks: Promise<void> | undefined;
   #sideWarnings: readonly PromotionIssue[] = [];
+  #recordWarnings: readonly PromotionIssue[] = [];
   #error: SyncerError | undefined;
 
   constructor(context: PromotionContext, options: PromotionOptions) {
@@ -177,7 +179,7 @@ export class MirrorPromotion {
       cluster_id: clusterId.toString(16),
       destination: config.destEndpoints.join(),
       ...verdict,
-      warnings: [...verdict.warnings, ...this.#sideWarnings],
+      warnings: [...verdict.warnings, ...this.#sideWarnings, ...this.#recordWarnings],
       source_answers: facts.isSourceAnswering,
       source_silent_seconds:
         facts.silentMs === undefined ? undefined : Math.round(facts.silentMs) / 1_000,
@@ -298,7 +300,7 @@ export class MirrorPromotion {
         'the local state is behind the destination: leases that it does not know are left to expire',
       );
     }
-    if (this.isOpen) return;
+    if (this.isOpen) return await this.#announce(replication.destination.client, found, signal);
     if (found.promoted?.bumpTo !== undefined) {
       await this.#readiness.readPermissions(replication.destination.client, signal);
     }
@@ -531,11 +533,18 @@ export class MirrorPromotion {
       return updated;
     };
     this.#promotedCheckpoint = await this.#retry('open the destination to clients', open, signal);
+    await this.#announce(client, this.#promotedCheckpoint, signal);
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
     const next = rehearsal ? 'start the clients of the rehearsal' : 'switch clients to it now';
     const result = { seconds: this.#seconds, complete: isComplete };
     logger.warn(result, `the destination is ready: ${next}`);
     await leases.clear();
+  }
+
+  async #announce(client: EtcdClient, checkpoint: Checkpoint, signal: AbortSignal): Promise<void> {
+    const [{ facts }, wasOpen] = [this.#readiness, this.#openedMs === undefined];
+    const opened = { client, checkpoint, facts, request: this.request, wasOpen };
+    this.#recordWarnings = await announcePrimary(this.#context, opened, signal);
   }
 
   /** Does the work on revisions and leases that must finish before clients arrive. */

@@ -5,6 +5,7 @@ import { type ByteString, prefixEnd, utf8ToByteString } from '../../base/model/b
 import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
@@ -18,6 +19,7 @@ import { reverseConfig } from '../failback/reverse-options.ts';
 import type { PromotedCheckpoint } from '../promote/promotion-record-store.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
+import { copyToSource, recordOfUndo } from './announce-undo.ts';
 import {
   type AuthNames,
   encodeRehearsal,
@@ -144,7 +146,14 @@ export async function takeBack(standby: PromotedStandby, added: AuthNames): Prom
       const ended = encodeRehearsal({ started_ms, failover_ms, ended_ms: Date.now() });
       writePutOp(txn, rehearsalKey(key), ended, 0n);
     }
-    if ((await client.txn(txn.finish())).succeeded) return;
+    const { context } = standby;
+    const primary = isRehearsal ? undefined : await recordOfUndo(context, client, planned);
+    if (primary !== undefined) {
+      const recordKey = primaryKey(context.config.checkpointPrefix, primary);
+      writePutOp(txn, recordKey, encodePrimaryRecord(primary), 0n);
+    }
+    if ((await client.txn(txn.finish())).succeeded)
+      return primary && (await copyToSource(context, primary));
   }
 }
 

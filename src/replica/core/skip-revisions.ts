@@ -104,6 +104,10 @@ export function putAsRoot(key: Uint8Array, value: string, id: bigint): Uint8Arra
   return asRoot(PUT, new Writer().bytesField(1, key).textField(2, value).finish(), id);
 }
 
+export function txnAsRoot(txn: Uint8Array, id: bigint): Uint8Array {
+  return asRoot(TXN, txn, id);
+}
+
 function asRoot(field: number, body: Uint8Array, id: bigint): Uint8Array {
   const header = new Writer()
     .int64Field(1, id)
@@ -115,6 +119,7 @@ function asRoot(field: number, body: Uint8Array, id: bigint): Uint8Array {
 /** Fields of InternalRaftRequest. */
 const PUT = 4;
 const DELETE = 5;
+const TXN = 6;
 const COMPACTION = 7;
 const ALARM = 10;
 /** AlarmRequest.AlarmAction and AlarmType. */

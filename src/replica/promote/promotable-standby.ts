@@ -27,9 +27,10 @@ import { markStandbyPromoted } from '../records/end-markers.ts';
 import { type PromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
-import { CLIENT_WRITES, type DirectWrite } from '../session/direct-writes.ts';
+import { CLIENT_WRITES, type DirectWrite, isClientWrite } from '../session/direct-writes.ts';
 import type { TransferOptions } from '../session/leader-steps.ts';
 import type { ReplicaSession } from '../session/session.ts';
+import { Announcement } from './announcement.ts';
 import type { Promotable } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { checkStandbyCompaction } from './standby-compaction.ts';
@@ -46,6 +47,7 @@ const MARK_POLL_MS = 10;
 export class PromotableStandby implements Promotable {
   readonly #context: Context;
   readonly #session: ReplicaSession;
+  readonly #announcement: Announcement;
   #revisionAtEnd: number | undefined;
   /** The last revision read from the source, and a commit index that includes it. */
   #sourceReading: { revision: number; index: Promise<number | undefined> } | undefined;
@@ -58,6 +60,7 @@ export class PromotableStandby implements Promotable {
   constructor(context: Context, session: ReplicaSession) {
     this.#context = context;
     this.#session = session;
+    this.#announcement = new Announcement(context, session);
   }
 
   get clusterId(): bigint {
@@ -175,6 +178,14 @@ export class PromotableStandby implements Promotable {
     return await checkStandbyCompaction(this.#context, this.#session.clientPorts, signal);
   }
 
+  async prepareAnnouncement(): Promise<void> {
+    await this.#announcement.prepare();
+  }
+
+  async checkAnnouncement(): Promise<readonly string[]> {
+    return this.isRehearsal ? [] : await this.#announcement.check();
+  }
+
   async prepareFailback(): Promise<void> {
     const urlsByMember = this.#session.cluster.virtual.map(({ peerUrls }) => peerUrls);
     // An attempt that crashed may already have sent its uncommitted entries to the members.
@@ -218,7 +229,8 @@ export class PromotableStandby implements Promotable {
     const kinds = this.hasEndedReplication
       ? new Set([...CLIENT_WRITES, 'lease-revoke' as const])
       : CLIENT_WRITES;
-    return await countWrites(this.#session.log, index, this.#session.forwarders, kinds);
+    const { log, forwarders } = this.#session;
+    return await countWrites(log, index, forwarders, kinds, isClientWrite(this.#context.config));
   }
 
   async lastDirectWrite(): Promise<DirectWrite | undefined> {
@@ -278,6 +290,8 @@ export class PromotableStandby implements Promotable {
     const isOffline = !this.isLeading || this.#session.isDisconnected;
     if (isSourceLost && isOffline && !rehearsal) await this.#disconnect();
     const lost = isSourceLost ? await this.#lostRevisions() : undefined;
+    if (lost !== undefined && (keepWatches || lost.excess > 0))
+      await this.#announcement.markMisleading();
     await this.#session.node.promotion.end(
       lost?.skipped ?? 0,
       AbortSignal.any([signal, this.#session.ended]),
@@ -287,13 +301,22 @@ export class PromotableStandby implements Promotable {
     return lost;
   }
 
-  async transferLeadership(signal: AbortSignal, options?: TransferOptions): Promise<void> {
+  async transferLeadership(
+    signal: AbortSignal,
+    options?: TransferOptions,
+    cause: 'promotion' | 'switchover' = 'promotion',
+  ): Promise<void> {
     const { node, ended, removed, learner } = this.#session;
     // If the session fails, the remaining steps are abandoned. The next process resumes them from
     // the leader's record on disk.
     const running = AbortSignal.any([signal, ended]);
     const until = AbortSignal.any([running, removed]);
     const { logger } = this.#context;
+    const loading = this.#announcement.load();
+    const lastRequests = (): readonly Uint8Array[] => [
+      ...clearNoSpace(this.#alarms),
+      ...(this.isRehearsal ? [] : [this.#announcement.encode(cause)]),
+    ];
     try {
       const what = 'skip revisions';
       const read = (): Promise<number> =>
@@ -311,7 +334,8 @@ export class PromotableStandby implements Promotable {
         until,
       );
       await node.promotion.resetWatches(until);
-      await node.promotion.transferLeadership(() => clearNoSpace(this.#alarms), until, options);
+      await loading;
+      await node.promotion.transferLeadership(lastRequests, until, options);
       await untilAborted(until);
       if (!removed.aborted) running.throwIfAborted();
     } catch (error) {

@@ -61,6 +61,8 @@ export interface Promotable {
   readonly problems: readonly Problem[];
   /** See `checkStandbyCompaction`. */
   checkCompaction(signal: AbortSignal): Promise<readonly string[]>;
+  /** See `Announcement.prepare`. */
+  prepareAnnouncement(): Promise<void>;
   /** Stores what a later failback needs, as far as it is known already. Never rejects. */
   prepareFailback(): Promise<void>;
   /**
@@ -102,6 +104,8 @@ export interface Promotable {
   ): Promise<LostRevisions | undefined>;
   /** Resolves once a real member leads, and the virtual members have been removed. */
   transferLeadership(signal: AbortSignal): Promise<void>;
+  /** Warns if the primary record is closed to clients. Never rejects. */
+  checkAnnouncement(): Promise<readonly string[]>;
   /**
    * Removes the learner from the source and marks the promotion as complete. Returns false if the
    * removal was not confirmed.

@@ -189,6 +189,8 @@ export class ReplicaPromotion implements Promotion {
     const { standby, logger } = this.#options;
     const signal = AbortSignal.any([until, this.#cancellation.signal]);
     const compactionWarnings = standby.checkCompaction(signal);
+    // A failover does not wait for the standby's client ports.
+    if (!(this.request.dryRun || this.request.rehearsal)) void standby.prepareAnnouncement();
     try {
       let removalTimeoutMs = REMOVAL_TIMEOUT_MS;
       const isResumed = standby.hasEndedReplication;
@@ -223,6 +225,7 @@ export class ReplicaPromotion implements Promotion {
       const next = standby.isRehearsal ? 'a rehearsal has begun' : 'switch clients to it now';
       logger.info({ seconds: this.#seconds }, `the standby has its own leader; ${next}`);
       const checking = this.#checkAlarm(until);
+      this.#extraWarnings.push(...(await standby.checkAnnouncement()));
       await this.#verifySkip();
       if (standby.isRehearsal) await this.#openRehearsal(isResumed);
       else this.#learnerOutcome = await this.#removeLearner(removalTimeoutMs, until);

@@ -18,6 +18,8 @@ export interface PromotionFacts {
    * source may have dropped them, and reused their revisions. Each entry uses at most one revision.
    */
   readonly uncommittedEntries?: number | undefined;
+  /** True if clients may keep revisions or watches that the promotion does not invalidate. */
+  readonly mayMislead?: boolean | undefined;
   /** A revision up to which both clusters have the same history. Never too high. */
   readonly commonRevision?: number | undefined;
 }
@@ -29,6 +31,7 @@ const FACTS = z.object({
   urlsByMember: z.array(z.array(z.string())).optional(),
   openRevision: NATURAL.optional(),
   uncommittedEntries: NATURAL.optional(),
+  mayMislead: z.boolean().optional(),
   commonRevision: NATURAL.optional(),
 });
 

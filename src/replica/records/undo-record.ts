@@ -45,6 +45,8 @@ const PENDING = z.object({
   step: z.enum([...UNDO_STEPS, 'rolling-back']),
   /** True once the other instances have been told of `seeding`. Nothing is overwritten before. */
   isAnnounced: z.boolean().optional(),
+  /** For the primary record. It is fixed early, so that a resumed undo cannot outrank a later promotion. */
+  epoch: NATURAL.optional(),
   /** True if the owner has taken over from the instance that ran it. */
   isInterrupted: z.boolean().optional(),
   /** True if a failover has lost the source. It must not join again: the source may be restored. */

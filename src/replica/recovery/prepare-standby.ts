@@ -20,8 +20,10 @@ import {
   MAX_SKIPPED_REVISIONS,
   putAsRoot,
   skipRevisions,
+  txnAsRoot,
 } from '../core/skip-revisions.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
+import { encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { readRevisionAfter } from '../promote/standby-revision.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
 import { WatchReset } from '../seeding/watch-reset.ts';
@@ -50,11 +52,17 @@ export class StandbyPreparation {
   readonly #leader: InterimLeader;
   #source = 0n;
   #commonRevision = 0;
+  #hasLeftWatches = false;
 
   constructor(context: Context, options: PreparationOptions) {
     this.#context = context;
     this.#options = options;
     this.#leader = options.leader;
+  }
+
+  /** See `encodePrimaryTxn`. */
+  get mayMislead(): boolean {
+    return this.#options.keepWatches || this.#hasLeftWatches;
   }
 
   /** Returns a member that has the whole log. */
@@ -80,9 +88,13 @@ export class StandbyPreparation {
         [encodeRemoval(voters.unstarted.id, this.#requestId())],
         EntryType.ConfChange,
       );
+    const roles = { primary: ports.clusterId, standby: this.#source };
+    const epoch = nextStandbyEpoch(this.#context, this.#options.clientPorts, roles);
     await this.#skipRevisions(revision);
     await this.#resetWatches(mark?.step === 'resetting');
-    return await leader.commit([this.#encodeMark('releasing')]);
+    const record = { ...roles, epoch: await epoch, cause: 'promotion' } as const;
+    const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, this.mayMislead);
+    return await leader.commit([txnAsRoot(txn, this.#requestId()), this.#encodeMark('releasing')]);
   }
 
   async #skipRevisions(from: number): Promise<void> {
@@ -148,6 +160,7 @@ export class StandbyPreparation {
     const isAdvised = this.#commonRevision === 0 && absent.length > 0;
     if (keepWatches && !(isRequired || isAdvised)) return;
     const { isSent, failure } = await this.#sendSnapshot();
+    this.#hasLeftWatches = failure !== undefined;
     if (isRequired && !isSent) {
       const text = `an interrupted attempt may have sent a snapshot to ${namesOf(absent)}, and no newer one could be made (${failure ?? 'it has just returned'}): start that member or fix the cause, and run the same command again`;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);

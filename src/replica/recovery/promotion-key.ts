@@ -5,6 +5,7 @@ import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
+import { encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { readRecordedClusters, readRecordSummary, writeRecord } from '../records/leader-record.ts';
 import { storePromotionFacts } from '../records/promotion-facts.ts';
 import {
@@ -74,7 +75,7 @@ export async function importPromotionKey(
   return true;
 }
 
-/** Turns a rehearsal's key into that of a real promotion. */
+/** Turns a rehearsal's key into that of a real promotion. The key goes last, so that this is repeated. */
 export async function promoteRehearsalKey(
   context: Context,
   options: ClientPortsOptions,
@@ -83,7 +84,13 @@ export async function promoteRehearsalKey(
   using ports = new ClientPorts(context, options);
   const key = promotionKeyOf(context.config);
   const value = Buffer.from(encodePromotionKey({ ...record, isRehearsal: false }));
-  await tryEachPort((await ports.find()).flat(), client => client.put({ key, value }));
+  const roles = { primary: record.standby, standby: record.source };
+  const epoch = await nextStandbyEpoch(context, options, roles);
+  const primary = { ...roles, epoch, cause: 'promotion' } as const;
+  await tryEachPort((await ports.find()).flat(), async client => {
+    await client.txn(encodePrimaryTxn(context.config.checkpointPrefix, primary, true));
+    await client.put({ key, value });
+  });
 }
 
 /** Writes nothing unless the key exists. */

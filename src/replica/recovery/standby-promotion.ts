@@ -22,6 +22,7 @@ import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
+import { warnIfClosed } from '../promote/primary-entry.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { PromotionKey } from '../records/promotion-key.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
@@ -62,6 +63,8 @@ export class ReplicaStandbyPromotion {
   #mark: StandbyOnlyMark | undefined;
   #revision = 0;
   #hasPrepared = false;
+  /** False once this process is known to have written an open primary record. */
+  #mayBeClosed = true;
   #compaction: Promise<readonly string[]> | undefined;
   #surprisedMs: number | undefined;
   #ledSinceMs: number | undefined;
@@ -121,6 +124,7 @@ export class ReplicaStandbyPromotion {
     using peers = await openPeerClient(standbyPeerSettings(config), logger);
     try {
       await repeatAfterSetbacks(() => this.#attempt(peers, signal), logger, signal);
+      await this.#checkPrimaryRecord(peers);
       for (const text of (await this.#compaction) ?? []) this.#warnings.add(text);
       this.#step = 'done';
     } catch (thrown) {
@@ -161,6 +165,14 @@ export class ReplicaStandbyPromotion {
     if (this.#request.dryRun) await this.#checkSnapshotFolder();
     if (this.#request.dryRun) return await this.#inspect(survey, signal);
     await this.#release(survey, signal, await this.#prepare(survey, clientPorts, signal));
+  }
+
+  async #checkPrimaryRecord({ http, tls: peerTls }: PeerClient): Promise<void> {
+    if (this.#request.dryRun || !this.#mayBeClosed) return;
+    const { real: members, ports } = required(this.#survey, "the standby's members");
+    const roles = { primary: ports.clusterId, standby: this.#source };
+    for (const text of await warnIfClosed(this.#context, { members, http, peerTls }, roles))
+      this.#warnings.add(text);
   }
 
   /** Asks over HTTP, because a raft stream would displace that of a working instance. */
@@ -223,7 +235,9 @@ export class ReplicaStandbyPromotion {
       },
       warn: text => this.#warnings.add(text),
     });
-    return { member: await preparation.run(), from: channel.self.id, term: lead.term };
+    const member = await preparation.run();
+    this.#mayBeClosed = preparation.mayMislead || !this.#hasPrepared;
+    return { member, from: channel.self.id, term: lead.term };
   }
 
   /** The real members are no longer outnumbered, so another process has done all but the removals. */

@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
+import type { Roles } from '../../clusters/primary/record.ts';
 import type { RunContext } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
@@ -13,6 +14,7 @@ import type { ReportedOperation } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import { nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import { readRecordSummary } from '../records/leader-record.ts';
 import {
@@ -23,6 +25,7 @@ import {
   type UndoRecord,
 } from '../records/undo-record.ts';
 import { logInAtDestination } from '../setup/destination.ts';
+import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
 import { countLastingWatchers, describeOpenWatches, requireMembers } from './plan.ts';
 
@@ -68,6 +71,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   #fenced: FencedMember | undefined;
   #saved: SavedChanges | undefined;
   #revision: number | undefined;
+  #epoch: number | undefined;
   #isOffline: boolean | undefined;
   /** True if the standby's clients did not have to leave first. */
   #mayHaveClients: boolean;
@@ -84,6 +88,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     this.startedAt = new Date(pending.startedMs);
     this.isRehearsal = isRehearsing(host.store.record.undo);
     this.#saved = pending.saved;
+    this.#epoch = pending.epoch;
     this.#revision = pending.revision;
     this.#isOffline = pending.isOffline;
     this.#mayHaveClients = host.store.record.undo?.seenRevision !== undefined;
@@ -103,7 +108,14 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   async record(step: PendingUndo['step']): Promise<void> {
     const [saved, revision, isOffline] = [this.#saved, this.#revision, this.#isOffline];
     const seenRevision = this.#mayHaveClients ? revision : undefined;
-    const pending = { ...this.#options.pending, step, revision, saved, isOffline };
+    const pending = {
+      ...this.#options.pending,
+      step,
+      revision,
+      saved,
+      isOffline,
+      epoch: this.#epoch,
+    };
     await this.#write({ pending, seenRevision });
     if (step === 'seeding') {
       this.#options.halt.throwIfAborted();
@@ -167,6 +179,11 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     return this.isRehearsal && this.#options.isFailoverRequested();
   }
 
+  get #roles(): Roles {
+    const { source, standby } = this.#options.promotion;
+    return { primary: source, standby };
+  }
+
   get #adopted(): RunningCluster {
     return required(this.#cluster, 'the connection to the standby');
   }
@@ -195,6 +212,8 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
         return MemberClients.openUnchecked(this.#context, options);
       });
     await this.#cluster.logIn(logIn, signal);
+    if (!this.isRehearsal)
+      this.#epoch = await nextStandbyEpoch(this.#context, options, this.#roles);
   }
 
   async #fence(signal: AbortSignal): Promise<void> {
@@ -249,6 +268,11 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       if (await this.#yieldToFailover()) return 'refused';
       await pause(POLL_MS, halt);
     }
+    if (this.isRehearsal) return undefined;
+    this.waitingFor = () => 'the source to store the primary record';
+    const epoch = this.#epoch ?? pending.startedMs;
+    const record = { ...this.#roles, epoch, cause: 'undo', isOpen: true } as const;
+    await announceUndo(this.#context, record, this.#options);
     return undefined;
   }
 

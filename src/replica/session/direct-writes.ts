@@ -1,4 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
+import { primaryPrefix } from '../../clusters/primary/record.ts';
+import type { Config } from '../../config/options.ts';
 import type { Request, RequestOp } from '../../etcd/wire/types.ts';
 import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import { requestsAfter, WRITES } from '../../learner/node/late-writes.ts';
@@ -35,13 +37,19 @@ type Log = Pick<SegmentedLog, 'base' | 'lastIndex' | 'read'>;
 export class DirectWrites {
   readonly #log: Log;
   readonly #forwarders: () => readonly bigint[];
+  readonly #isInScope: (request: Request) => boolean;
   /** The last index scanned; undefined until `startAfter` is called. */
   #scanned: number | undefined;
   #last: DirectWrite | undefined;
   #scanning: Promise<void> = Promise.resolve();
 
   /** @param forwarders returns the standby members whose client writes are forwarded to the source */
-  constructor(log: Log, forwarders: () => readonly bigint[]) {
+  constructor(
+    log: Log,
+    forwarders: () => readonly bigint[],
+    isInScope: (request: Request) => boolean,
+  ) {
+    this.#isInScope = isInScope;
     this.#log = log;
     this.#forwarders = forwarders;
   }
@@ -71,7 +79,7 @@ export class DirectWrites {
       const from = Math.max(this.#scanned, log.base.index, to - SCAN_ENTRIES);
       let newest: Request | undefined;
       for await (const request of requestsAfter(log, from, to, this.#forwarders())) {
-        if (CLIENT_WRITES.has(request.kind)) newest = request;
+        if (CLIENT_WRITES.has(request.kind) && this.#isInScope(request)) newest = request;
       }
       if (newest === undefined) continue;
       const { kind } = newest;
@@ -80,6 +88,12 @@ export class DirectWrites {
     }
     this.#scanned = end;
   }
+}
+
+/** Returns a test that fails for etcd-syncer's own writes of the primary record. */
+export function isClientWrite({ checkpointPrefix }: Config): (request: Request) => boolean {
+  const prefix = primaryPrefix(checkpointPrefix);
+  return request => keyOf(request)?.startsWith(prefix) !== true;
 }
 
 function keyOf(request: Request | RequestOp): ByteString | undefined {

@@ -38,7 +38,7 @@ import type { SnapshotSender } from '../seeding/snapshot-sender.ts';
 import type { WatchReset } from '../seeding/watch-reset.ts';
 import type { CommitGate } from './commit-gate.ts';
 import { compareHashes } from './compare-hashes.ts';
-import { DirectWrites } from './direct-writes.ts';
+import { DirectWrites, isClientWrite } from './direct-writes.ts';
 import { IndexLeveler } from './index-leveler.ts';
 import { MemberChanges } from './member-changes.ts';
 import { ReplicaMonitor } from './monitor.ts';
@@ -153,7 +153,7 @@ export class ReplicaSession {
       hasSource: () => !(this.hasEndedReplication || this.#sourceLeft.signal.aborted),
       report: error => errors.report(error),
     });
-    this.directWrites = new DirectWrites(log, () => this.forwarders);
+    this.directWrites = new DirectWrites(log, () => this.forwarders, isClientWrite(context.config));
 
     this.#http = new PeerHttp(options.standbyTls, () => context.config.standbyPeers);
     this.standby = options.connection.link;

@@ -148,6 +148,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   /** Adds virtual members to the source until they are its majority (../core/adoption.ts). */
   async #adopt(signal: AbortSignal): Promise<void> {
     this.#checkedIndex = this.#session.link.node.commit;
+    await this.#host.sessionIn('current')?.promotable.prepareAnnouncement();
     this.waitingFor = () => `the source to add the virtual members: ${this.#adopter.summary}`;
     await this.#adopter.adopt(withTimeout(signal, ADOPT_TIMEOUT_MS)).catch(error => {
       throw error instanceof SyncerError || signal.aborted ? error : this.#timeout();
@@ -375,10 +376,11 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     node.committed(cut.source.index);
     if (!promotable.hasEndedReplication) await promotable.endReplication(false, signal);
     const { learner, virtual } = plan.standby;
-    await promotable.transferLeadership(signal, {
+    const options = {
       additions: () => [encodeAddition(learner, requestId(virtual[0].id))],
       stragglerMs: STRAGGLER_MS,
-    });
+    };
+    await promotable.transferLeadership(signal, options, 'switchover');
   }
 
   /** Asks for a session without the source, after a crash or the loss of the active role. */

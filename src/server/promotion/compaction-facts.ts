@@ -20,7 +20,7 @@ const FIND_TIMEOUT_MS = 6_000;
 const READ_TIMEOUT_MS = 2_000;
 
 /** kube-apiserver's compactor keeps this key, outside its prefix. */
-const KUBERNETES_KEY = Buffer.from('compact_rev_key');
+export const KUBERNETES_KEY = Buffer.from('compact_rev_key');
 
 const DEBUG_VARS = z.object({ cmdline: z.array(z.string()) });
 

@@ -5,6 +5,7 @@ import type { PromotionStatus } from '../promotion/types.ts';
 import type { Verdict } from './fields/assessment.ts';
 import type { AuditStatus } from './fields/audit-status.ts';
 import type { HaStatus } from './fields/ha-status.ts';
+import type { PrimaryStatus } from './fields/primary-status.ts';
 import type { Throughput } from './history.ts';
 import type { MemberLists } from './fields/member-list.ts';
 import type { OldSourceStatus } from './fields/old-source-status.ts';
@@ -179,6 +180,8 @@ export interface Status extends SourceSections {
   /** Present while replica mode makes an ordinary cluster its standby. */
   readonly adoption?: { readonly step: string; readonly waiting_for?: string | undefined };
   readonly rehearsal?: RehearsalStatus | undefined;
+  /** Absent if the pair has none, during an operation, and until it has been read. */
+  readonly primary_record?: PrimaryStatus | undefined;
   readonly undo?: UndoStatus | undefined;
   /** Present after a promotion, once the old source has been probed. */
   readonly old_source?: OldSourceStatus | undefined;

@@ -75,6 +75,7 @@ const INSTANCE_LIST = 'instances.json';
 /** Also at the top, because they cover both directions. */
 const MEMBER_LISTS = 'members.json';
 const MEMBER_NAMES = 'member-names.json';
+const HIGHEST_EPOCH = 'highest-epoch.json';
 const CLUSTER_IDS = 'cluster-ids.json';
 /** Also at the top, because an adoption may empty the directory. */
 const ADOPTION_RECORD = 'adoption.json';
@@ -195,6 +196,11 @@ export class DataDir {
     return new AtomicFile(join(this.root.path, CLUSTER_IDS), CLUSTER_IDS_FORMAT);
   }
 
+  /** The highest epoch of the primary record that has been read. */
+  get highestEpoch(): string {
+    return join(this.root.path, HIGHEST_EPOCH);
+  }
+
   /** The last good addresses of host names, for when no name server responds. */
   get addresses(): AtomicFile<KnownAddresses> {
     return new AtomicFile(join(this.root.path, KNOWN_ADDRESSES), ADDRESSES_FORMAT);
@@ -251,6 +257,7 @@ export class DataDir {
       MEMBER_LISTS,
       MEMBER_NAMES,
       CLUSTER_IDS,
+      HIGHEST_EPOCH,
       ADOPTION_RECORD,
       KNOWN_ADDRESSES,
       MIRROR_DIRECTION,

@@ -6,6 +6,7 @@ import type { Status } from '../../../src/server/status/status.ts';
 import { hashOf, membersListedBy } from '../../kit/peer-port.ts';
 import { TRIAL_VALUE } from './clients.ts';
 import type { Member } from './member.ts';
+import { assertPrimaryRecord } from './primary-record.ts';
 import type { Site } from './site.ts';
 import { checkTenants } from './tenants.ts';
 import type { World } from './world.ts';
@@ -49,6 +50,7 @@ export async function checkRecovered(world: World): Promise<void> {
   await checkAcceptsWrites(world);
   await world.eventually('the pair to converge after a write', () => assertConverged(world));
   await checkLedger(world);
+  await world.eventually('the record to name the primary', () => assertPrimaryRecord(world));
   await world.secondPair?.check();
   await checkTenants(world);
   await checkOldSourceVerdict(world);

@@ -82,6 +82,9 @@ class CaughtUpStandby implements Promotable {
   sourceRevision = async () => 20;
   standbyRevision = async () => this.revision;
 
+  readonly prepareAnnouncement = async (): Promise<void> => undefined;
+  readonly checkAnnouncement = async (): Promise<readonly string[]> => [];
+
   async prepareFailback(): Promise<void> {
     this.done.push('prepare');
   }

@@ -7,6 +7,7 @@ import { type AppliedState, WRITE_PREFIX, type Write, writesOf } from './etcd/ap
 import type { ModelMember } from './etcd/member.ts';
 import { DATA_DIR, type Instance } from './instance.ts';
 import type { Host } from './machine/host.ts';
+import { PrimaryRecords } from './primary-records.ts';
 import type { Cluster, World } from './world.ts';
 
 /** A client's write to a cluster that is being adopted. */
@@ -55,6 +56,7 @@ export class Invariants {
   /** The cluster that is meant to have a leader of its own: before an adoption, or after a release. */
   independent: Cluster | undefined;
   readonly #world: World;
+  readonly #records = new PrimaryRecords();
   readonly #histories: readonly [ClusterHistory, ClusterHistory];
   readonly #writes = new Map<string, Write>();
   /** The writes after which another has been applied. */
@@ -103,6 +105,7 @@ export class Invariants {
 
   /** Call this when one cluster follows the other again. No write may be missing without a trace. */
   converged(): void {
+    this.#records.converged(this.#world, this.primary);
     this.#adopted = undefined;
     this.#failover = undefined;
     const kept = new Set(
@@ -173,6 +176,7 @@ export class Invariants {
     if (known === undefined) entries.set(entry.index, entry);
     else if (known.term !== entry.term || !hasSameEffect(known, entry))
       throw new Error(`a committed entry was replaced: ${name} applied another at ${entry.index}`);
+    if (state.primaryRecord !== before.primaryRecord) this.#records.written(member, before);
     if (state.lastWrite === undefined || state.lastWrite === before.lastWrite) return;
     const { key } = state.lastWrite;
     const { format, commonRevision = 0 } = JSON.parse(state.promotionKey ?? '{}');

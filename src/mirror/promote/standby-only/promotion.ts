@@ -22,6 +22,7 @@ import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
 import { leaderKey } from '../../ha/leader-key.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
+import { announcePrimary } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { PromotionReadiness } from '../readiness.ts';
@@ -68,6 +69,7 @@ export class StandbyOnlyPromotion {
   #wasOpen = false;
   #seconds: number | undefined;
   #compactionWarnings: readonly string[] = [];
+  #recordWarnings: PromotionStatus['warnings'] = [];
   #error: SyncerError | undefined;
 
   constructor(context: Context, request: PromotionRequest, options: StandbyOnlyOptions) {
@@ -104,9 +106,13 @@ export class StandbyOnlyPromotion {
       cluster_id: clusterId.toString(16),
       destination: this.#context.config.destEndpoints.join(),
       ...verdict,
-      warnings: [...verdict.warnings, ...this.#compactionWarnings.map(text => ({ text }))],
+      warnings: [
+        ...verdict.warnings,
+        ...this.#compactionWarnings.map(text => ({ text })),
+        ...this.#recordWarnings,
+      ],
       ...refusal,
-      ...(this.#wasOpen && { warnings: [] }),
+      ...(this.#wasOpen && { warnings: this.#recordWarnings }),
       source_answers: false,
       received: index,
       committed: index,
@@ -149,7 +155,7 @@ export class StandbyOnlyPromotion {
         const checking = checkDestinationCompaction(this.#context, undefined, stopped);
         await this.#promote(client, AbortSignal.any([stopped, this.#cancelled.signal]));
         this.#compactionWarnings = await checking;
-      }
+      } else if (!this.#request.dryRun) await this.#announce(client, stopped);
       this.#enter('done');
     } catch (thrown) {
       const error = toOperationError(thrown);
@@ -187,8 +193,16 @@ export class StandbyOnlyPromotion {
       });
     }
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
-    await this.#readiness.readRevision(client, signal);
+    await this.#announce(client, signal);
     await this.#findLockKeys(data, leases);
+  }
+
+  async #announce(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    await this.#readiness.readRevision(client, signal);
+    const checkpoint = required(this.#record.checkpoint, 'the checkpoint');
+    const { facts } = this.#readiness;
+    const opened = { client, checkpoint, facts, request: this.#request, wasOpen: this.#wasOpen };
+    this.#recordWarnings = await announcePrimary(this.#context, opened, signal);
   }
 
   /** The result is only a warning, so this must neither delay clients nor fail the promotion. */

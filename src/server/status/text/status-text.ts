@@ -2,6 +2,7 @@ import { formatBytes, formatCount, formatEntries } from '../../../base/util/unit
 import { describeHistory } from '../../../history/record/status.ts';
 import { describeStep, describeStepProgress, type PromotionStatus } from '../../promotion/types.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
+import { describePrimary } from '../fields/primary-status.ts';
 import {
   figureFilter,
   hasLearner,
@@ -80,6 +81,7 @@ function mainRows(status: Status): readonly Row[] {
     ['snapshot', sending?.snapshot && `to ${sending.id}: ${describeSnapshot(sending.snapshot)}`],
     ['promotion', isCurrent && !isRehearsed ? describePromotion(promotion) : undefined],
     ['rehearsal', status.rehearsal && describeRehearsal(status.rehearsal)],
+    ['record', status.primary_record && describePrimary(status.primary_record)],
     ['old source', status.old_source && describeOldSource(status.old_source)],
     ['switchover', status.switchover && describeSwitchovers(status.switchover)],
     ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],

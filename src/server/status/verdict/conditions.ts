@@ -6,6 +6,7 @@ import {
   formatEntries,
   formatSeconds,
 } from '../../../base/util/units.ts';
+import { CLOSED } from '../../../clusters/primary/record.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
 import { describeChangedKeys } from '../fields/audit-status.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
@@ -232,6 +233,7 @@ function checkPromotionNeeds(status: Status): ReturnType<Check> {
     workspace !== undefined &&
       workspace.free_bytes < needed &&
       coded(status, 'DISK_SPACE', shortage),
+    findRecordProblem(status),
     config_error !== undefined && {
       ...unmet(config_error, 'Correct the configuration, and restart etcd-syncer.'),
       code: 'CONFIG_INVALID',
@@ -241,6 +243,10 @@ function checkPromotionNeeds(status: Status): ReturnType<Check> {
       unknown: 'the data directory has not been checked',
     }),
   ];
+}
+
+function findRecordProblem({ primary_record }: Status): Finding | undefined {
+  return primary_record?.problem === undefined ? undefined : unmet(primary_record.problem);
 }
 
 function checkAuth({ auth_held, replica, zookeeper }: Status): ReturnType<Check> {
@@ -271,11 +277,16 @@ function checkOldSource(status: Status, nowMs: number): ReturnType<Check> {
 }
 
 /** A failback overwrites the old source, and so ends the time in which clients move. */
-function checkPromotionResult({ promotion, old_source }: Status): ReturnType<Check> {
-  if (promotion === undefined || old_source?.state === 'standby') return [];
+function checkPromotionResult(status: Status): ReturnType<Check> {
+  const { promotion, old_source } = status;
+  const problem = findRecordProblem(status);
+  if (promotion === undefined || old_source?.state === 'standby') return [problem];
+  // The record itself says whether it is still closed.
+  const warnings = promotion.warnings.filter(({ text }) => !text.includes(CLOSED));
   return [
+    problem,
     // A warning is worded once, and shown for much longer.
-    ...promotion.warnings.map(({ code, text }) => ({
+    ...warnings.map(({ code, text }) => ({
       ...unmet(text.replace(/ s ago$/, ' s before the promotion')),
       code,
     })),

@@ -12,6 +12,7 @@ export const CLUSTER_VERSION = '3.6.0';
 /** Each client write puts a new key with this prefix. */
 export const WRITE_PREFIX = 'write-';
 export const PROMOTION_KEY = '__etcd_syncer__/promoted-replica';
+export const PRIMARY_KEY = '__etcd_syncer__/primary/a000-b000';
 const SEMANTICS = semanticsOf(VERSION);
 
 /** A member list. It is never modified. */
@@ -36,6 +37,8 @@ export interface AppliedState {
   readonly lastWrite: Write | undefined;
   /** The value of PROMOTION_KEY. */
   readonly promotionKey?: string | undefined;
+  /** The value of PRIMARY_KEY. */
+  readonly primaryRecord?: string | undefined;
 }
 
 interface Applied {
@@ -96,8 +99,24 @@ function applyConfChange(state: AppliedState, data: Uint8Array): Applied {
   }
 }
 
+/** Only the primary record is written by transactions. They compare its value, or that a key is absent. */
+function applyPrimaryTxn(
+  state: AppliedState,
+  { compare, success: [put] }: Request & { kind: 'txn' },
+): AppliedState {
+  if (put?.kind !== 'put' || put.key !== PRIMARY_KEY) throw new Error('this txn is not modelled');
+  const textOf = (bytes: Uint8Array = new Uint8Array()): string => Buffer.from(bytes).toString();
+  const holds = compare.every(
+    ({ key, value }) => key !== PRIMARY_KEY || textOf(value) === (state.primaryRecord ?? ''),
+  );
+  return holds
+    ? { ...state, revision: state.revision + 1, primaryRecord: textOf(put.value) }
+    : state;
+}
+
 function applyRequest(state: AppliedState, request: Request): AppliedState {
   const { membership, compacted, lastWrite: previous } = state;
+  if (request.kind === 'txn') return applyPrimaryTxn(state, request);
   if (request.kind === 'put' || request.kind === 'delete-range') {
     const [{ key }, revision] = [request, state.revision + 1];
     if (key === PROMOTION_KEY) {
@@ -106,7 +125,7 @@ function applyRequest(state: AppliedState, request: Request): AppliedState {
     }
     // Other keys only serve to skip revisions.
     const lastWrite = key.startsWith(WRITE_PREFIX) ? { key, revision, previous } : previous;
-    return { membership, revision, compacted, lastWrite, promotionKey: state.promotionKey };
+    return { ...state, revision, lastWrite };
   }
   if (request.kind === 'compaction' && request.revision <= state.revision)
     return { ...state, compacted: Math.max(compacted, Number(request.revision)) };

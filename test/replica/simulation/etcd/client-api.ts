@@ -12,7 +12,7 @@ import { etcdserverpb as pb } from '../../../../src/etcd/wire/generated/rpc.js';
 import { EntryType } from '../../../../src/etcd/wire/types.ts';
 import { newMemberId } from '../../../../src/learner/membership/source-members.ts';
 import { GrpcError, status } from '../edge/grpc.ts';
-import { PROMOTION_KEY, VERSION } from './applied-state.ts';
+import { PRIMARY_KEY, PROMOTION_KEY, VERSION } from './applied-state.ts';
 import { encodeDatabase } from './database.ts';
 import type { ModelMember } from './member.ts';
 import type { Exchange } from './serve.ts';
@@ -34,21 +34,24 @@ const METHODS: Readonly<Record<string, Method>> = {
   'Maintenance/HashKV': headerOnly,
   'KV/Range': async (member, request) => {
     await read(member);
-    const { key } = pb.RangeRequest.decode(request);
-    const value = String(key) === PROMOTION_KEY ? member.state.promotionKey : undefined;
-    const kvs = value === undefined ? [] : [{ key, value: Buffer.from(value) }];
+    const { key, range_end: end } = pb.RangeRequest.decode(request);
+    const { primaryRecord, promotionKey } = member.state;
+    const kvs = Object.entries({ [PRIMARY_KEY]: primaryRecord, [PROMOTION_KEY]: promotionKey })
+      .filter(([name]) => name === String(key) || (name > String(key) && name < String(end)))
+      .flatMap(([name, value]) =>
+        value ? { key: Buffer.from(name), value: Buffer.from(value) } : [],
+      );
     return pb.RangeResponse.encode({ header: headerOf(member), kvs });
   },
   'KV/DeleteRange': async (member, request) => {
-    // InternalRaftRequest { 5 delete_range, 100 header { 1 ID } }
-    const encode = (id: bigint): Uint8Array =>
-      new Writer()
-        .bytesField(5, request)
-        .bytesField(100, new Writer().int64Field(1, id).finish())
-        .finish();
-    if (!(await member.requests.submit(EntryType.Normal, encode)))
-      throw unavailable('request timed out');
+    await write(member, 5, request);
     return await headerOnly(member, request);
+  },
+  'KV/Txn': async (member, request) => {
+    await write(member, 6, request);
+    const put = pb.TxnRequest.decode(request).success[0]?.request_put;
+    const succeeded = String(put?.value) === member.state.primaryRecord;
+    return pb.TxnResponse.encode({ header: headerOf(member), succeeded });
   },
   'Maintenance/Status': async member =>
     pb.StatusResponse.encode({
@@ -107,6 +110,16 @@ export async function handleClientRequest(member: ModelMember, exchange: Exchang
 
 async function read({ requests }: ModelMember): Promise<void> {
   if (!(await requests.read())) throw unavailable('request timed out');
+}
+
+/** InternalRaftRequest { `field` request, 100 header { 1 ID } } */
+async function write({ requests }: ModelMember, field: number, request: Buffer): Promise<void> {
+  const encode = (id: bigint): Uint8Array =>
+    new Writer()
+      .bytesField(field, request)
+      .bytesField(100, new Writer().int64Field(1, id).finish())
+      .finish();
+  if (!(await requests.submit(EntryType.Normal, encode))) throw unavailable('request timed out');
 }
 
 async function changeMembers(member: ModelMember, encode: (id: bigint) => Uint8Array) {

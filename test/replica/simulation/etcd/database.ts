@@ -12,9 +12,10 @@ import {
   CLUSTER_VERSION,
   memberJson,
   membershipOf,
+  PRIMARY_KEY,
   PROMOTION_KEY,
-  WRITE_PREFIX,
   type Write,
+  WRITE_PREFIX,
   writesOf,
 } from './applied-state.ts';
 
@@ -49,9 +50,11 @@ export async function decodeDatabase(bytes: Buffer): Promise<AppliedState> {
   const file = await SnapshotFile.open(path);
   let lastWrite: Write | undefined;
   let promotionKey: string | undefined;
+  let primaryRecord: string | undefined;
   for await (const rows of file.rows()) {
     for (const { key, revision } of rows) {
       if (key.startsWith(WRITE_PREFIX)) lastWrite = { key, revision, previous: lastWrite };
+      if (key.startsWith(PRIMARY_KEY)) primaryRecord = key.slice(PRIMARY_KEY.length);
       if (key.startsWith(PROMOTION_KEY)) promotionKey = key.slice(PROMOTION_KEY.length);
     }
   }
@@ -63,6 +66,7 @@ export async function decodeDatabase(bytes: Buffer): Promise<AppliedState> {
     compacted,
     lastWrite,
     promotionKey,
+    primaryRecord,
   };
 }
 
@@ -72,6 +76,7 @@ function bucketsOf(state: AppliedState, { index, term }: Position): Record<strin
   if (revision > Math.max(lastWrite?.revision ?? 1, compacted)) keys.push(keyRow('skip', revision));
   // The model's rows have no values, and no write has revision 1.
   if (state.promotionKey) keys.push(keyRow(PROMOTION_KEY + state.promotionKey, 1));
+  if (state.primaryRecord) keys.push(keyRow(PRIMARY_KEY + state.primaryRecord, 1, 1));
   const meta: Row[] = [
     ['consistent_index', uint64(index)],
     ['term', uint64(term)],
@@ -86,8 +91,8 @@ function bucketsOf(state: AppliedState, { index, term }: Position): Record<strin
   };
 }
 
-function keyRow(key: string, revision: number): Row {
+function keyRow(key: string, revision: number, sub = 0): Row {
   const revisions = { createRevision: revision, modRevision: revision, version: 1 };
   const row = { key: key as ByteString, ...revisions, value: EMPTY_BYTES, lease: 0n };
-  return [encodeRevision(revision), encodeKeyValue(row)];
+  return [Buffer.concat([uint64(revision), Buffer.from('_'), uint64(sub)]), encodeKeyValue(row)];
 }

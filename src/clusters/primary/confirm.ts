@@ -1,0 +1,95 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Context } from '../../config/context.ts';
+import {
+  type ClusterView,
+  otherSide,
+  type PairSide,
+  type PairView,
+  standbyState,
+  unseen,
+} from './decide.ts';
+import { readHighestEpoch } from './highest-epoch.ts';
+import type { PairAccess } from './pair-access.ts';
+import { nextEpoch, type PrimaryRecord } from './record.ts';
+
+/** Clients are waiting, and the other cluster may be lost. */
+const OTHER_CLUSTER_MS = 1_000;
+
+interface Confirmation {
+  readonly primary: PairSide;
+  readonly record: PrimaryRecord;
+}
+
+/**
+ * Writes an open record that names a cluster, on the operator's word.
+ *
+ * @param ids `standby` is needed only if that cluster is down, and no single record names it
+ */
+export async function confirmPrimary(
+  context: Context,
+  access: PairAccess,
+  ids: { readonly primary: bigint; readonly standby: bigint | undefined },
+  signal: AbortSignal,
+): Promise<PrimaryRecord> {
+  const found = new AbortController();
+  const until = AbortSignal.any([signal, found.signal]);
+  const read = async (side: PairSide): Promise<ClusterView> => {
+    if (side === 'source' && !access.hasSource) return unseen(ids.standby);
+    try {
+      const view = await access.read(side, until);
+      if (view.clusterId === ids.primary) setTimeout(() => found.abort(), OTHER_CLUSTER_MS).unref();
+      return view;
+    } catch (error) {
+      signal.throwIfAborted();
+      const reason = found.signal.aborted ? 'no response' : errorText(error);
+      context.logger.warn({ reason }, `could not read the primary record at the ${side}`);
+      return unseen(ids.standby);
+    }
+  };
+  const [source, destination] = await Promise.all([read('source'), read('destination')]);
+  const earliest = nextEpoch(Date.now(), await readHighestEpoch(context));
+  const { primary, record } = planConfirmation({ source, destination }, ids.primary, earliest);
+  if ((await access.write(primary, record, signal)).epoch === record.epoch) return record;
+  throw new SyncerError(
+    'PROMOTE_UNDER_WAY',
+    'the primary record has just changed: see `etcd-syncer status`',
+  );
+}
+
+/**
+ * Throws CONFIG_INVALID if the cluster is not one of the pair, and
+ * PROMOTE_INCONSISTENT if it is a standby. Pure.
+ */
+export function planConfirmation(pair: PairView, clusterId: bigint, nowMs: number): Confirmation {
+  const name = `cluster ${clusterId.toString(16)}`;
+  const sides = (['destination', 'source'] as const).filter(
+    side => pair[side].clusterId === clusterId,
+  );
+  if (sides.length === 0) {
+    const text = `${name} responds neither at the source's nor at the destination's endpoints`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const primary = sides.find(side => standbyState(pair, side) === undefined);
+  if (primary === undefined) {
+    const text = `${name} is a standby, is in a rehearsal, or has an unfinished promotion: promote it first`;
+    throw new SyncerError('PROMOTE_INCONSISTENT', text);
+  }
+  const standby =
+    pair[otherSide(primary)].clusterId ?? onlyPartner(pair[primary].records, clusterId);
+  if (standby === undefined) {
+    const text = `the ID of the other cluster does not follow from the records at ${name}: give it with --cluster-id`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  const epochs = [...pair.source.records, ...pair.destination.records].map(({ epoch }) => epoch);
+  const epoch = nextEpoch(nowMs, ...epochs);
+  return {
+    primary,
+    record: { primary: clusterId, standby, epoch, cause: 'confirmation', isOpen: true },
+  };
+}
+
+function onlyPartner(records: readonly PrimaryRecord[], id: bigint): bigint | undefined {
+  const [only, another] = records.filter(({ primary, standby }) => [primary, standby].includes(id));
+  if (only === undefined || another !== undefined) return undefined;
+  return only.primary === id ? only.standby : only.primary;
+}

@@ -1,0 +1,35 @@
+import * as z from 'zod';
+import { errorText } from '../../base/errors/errors.ts';
+import { NATURAL } from '../../base/util/stored-json.ts';
+import type { Context } from '../../config/context.ts';
+import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+
+/*
+ * The highest epoch that the service has read. It serves a promotion that cannot read the record, on
+ * a host whose clock is behind.
+ */
+
+type Host = Pick<Context, 'config' | 'logger'>;
+
+const STORED = z.object({ format: z.literal(1), epoch: NATURAL });
+
+/** Returns 0 if none is known. */
+export async function readHighestEpoch(context: Host): Promise<number> {
+  try {
+    return (await fileOf(context).read()) ?? 0;
+  } catch (error) {
+    context.logger.warn({ reason: errorText(error) }, 'taking the next epoch from the clock');
+    return 0;
+  }
+}
+
+export async function raiseHighestEpoch(context: Host, epoch: number): Promise<void> {
+  if (epoch > (await readHighestEpoch(context))) await fileOf(context).write(epoch);
+}
+
+function fileOf({ config }: Host): AtomicFile<number> {
+  return new AtomicFile(config.dataDir.highestEpoch, {
+    parse: text => STORED.parse(JSON.parse(text)).epoch,
+    print: epoch => `${JSON.stringify({ format: 1, epoch })}\n`,
+  });
+}

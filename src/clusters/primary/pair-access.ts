@@ -1,0 +1,96 @@
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { withTimeout } from '../../base/util/pause.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { type Cluster, destinationCluster, sourceCluster } from '../cluster.ts';
+import type { ClusterView, PairSide } from './decide.ts';
+import { readClusterView } from './read.ts';
+import type { PrimaryRecord } from './record.ts';
+import { PrimaryStore } from './store.ts';
+
+const TIMEOUT_MS = 8_000;
+
+interface Connection extends Disposable {
+  readonly client: EtcdClient;
+}
+
+/** For a destination that --dest-endpoints and --dest-user do not describe: a replica's standby. */
+export type OpenDestination = (context: Context) => Promise<Connection>;
+
+/** Reads and writes the records of both clusters. Connections are kept, since a login is a raft entry. */
+export class PairAccess implements Disposable {
+  readonly #context: Context;
+  readonly #openDestination: OpenDestination | undefined;
+  readonly #connections = new Map<PairSide, Promise<Connection>>();
+
+  constructor(context: Context, openDestination?: OpenDestination) {
+    this.#context = context;
+    this.#openDestination = openDestination;
+  }
+
+  /** False for ZooKeeper, and for an etcd of which only the peer ports are configured. */
+  get hasSource(): boolean {
+    const { source, sourceEndpoints } = this.#context.config;
+    return source !== 'zookeeper' && sourceEndpoints.length > 0;
+  }
+
+  read(side: PairSide, signal: AbortSignal): Promise<ClusterView> {
+    const { checkpointPrefix } = this.#context.config;
+    return this.#use(side, client => readClusterView(client, checkpointPrefix), signal);
+  }
+
+  /** See `PrimaryStore.raiseTo`. */
+  write(side: PairSide, record: PrimaryRecord, signal: AbortSignal): Promise<PrimaryRecord> {
+    const { checkpointPrefix } = this.#context.config;
+    return this.#use(
+      side,
+      client => new PrimaryStore(client, checkpointPrefix, record).raiseTo(record),
+      signal,
+    );
+  }
+
+  [Symbol.dispose](): void {
+    for (const side of this.#connections.keys()) this.#close(side);
+  }
+
+  async #use<T>(
+    side: PairSide,
+    request: (client: EtcdClient) => Promise<T>,
+    signal: AbortSignal,
+  ): Promise<T> {
+    const connection = this.#connections.get(side) ?? this.#open(side);
+    this.#connections.set(side, connection);
+    const done = new AbortController();
+    try {
+      const deadline = withTimeout(AbortSignal.any([signal, done.signal]), TIMEOUT_MS);
+      return await orAborted(
+        connection.then(({ client }) => request(client)),
+        deadline,
+      );
+    } catch (error) {
+      this.#close(side);
+      throw error;
+    } finally {
+      done.abort();
+    }
+  }
+
+  #open(side: PairSide): Promise<Connection> {
+    if (side === 'source') return connect(sourceCluster(this.#context));
+    return this.#openDestination?.(this.#context) ?? connect(destinationCluster(this.#context));
+  }
+
+  #close(side: PairSide): void {
+    // `#use` has reported a failure to connect.
+    this.#connections.get(side)?.then(
+      connection => connection[Symbol.dispose](),
+      () => undefined,
+    );
+    this.#connections.delete(side);
+  }
+}
+
+async function connect(cluster: Cluster): Promise<Connection> {
+  const client = await cluster.connect();
+  return { client, [Symbol.dispose]: () => client.close() };
+}

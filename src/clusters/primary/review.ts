@@ -1,0 +1,71 @@
+import {
+  decidePrimary,
+  otherSide,
+  type PairSide,
+  type PairView,
+  type PrimaryDecision,
+  standbyState,
+} from './decide.ts';
+import { describeClosed, type PrimaryRecord } from './record.ts';
+
+/* Compares the primary record with what a service is doing. Pure. */
+
+export interface ServiceFacts {
+  readonly isReplica: boolean;
+  /** The primary, as the service's own work shows it. */
+  readonly primary: PairSide;
+  /** How often the direction has been reversed, as far as that is known. */
+  readonly reversals: number;
+}
+
+interface Repair {
+  readonly at: PairSide;
+  readonly record: PrimaryRecord;
+}
+
+/**
+ * Returns the record that an earlier release, or a manual procedure, has left unwritten. Its epoch is
+ * as low as possible, so that it cannot override an operation that this service has missed.
+ */
+export function planRepair(pair: PairView, service: ServiceFacts): Repair | undefined {
+  const { primary: side, isReplica, reversals } = service;
+  const { primary: named, record: found, conflict } = decidePrimary(pair);
+  if (conflict !== undefined || standbyState(pair, side)) return undefined;
+  const [primary, standby] = [pair[side].clusterId, pair[otherSide(side)].clusterId];
+  if (primary === undefined || standby === undefined) return undefined;
+  const record = { primary, standby, cause: 'observation', isOpen: true } as const;
+  if (found === undefined) {
+    // A promoted mirror derives its record from the checkpoint, when it resumes the promotion.
+    const isDue = side === 'source' ? reversals > 0 : isReplica;
+    const epoch = reversals + Number(side === 'destination');
+    return isDue ? { at: side, record: { ...record, epoch } } : undefined;
+  }
+  // The promoted replica still has the record that it had received as a standby.
+  if (isReplica && side === 'destination' && named === 'source') {
+    const isCopy = pair.destination.records.some(({ epoch }) => epoch === found.epoch);
+    return isCopy ? { at: side, record: { ...record, epoch: found.epoch + 1 } } : undefined;
+  }
+  const isStandbyAgain = named === 'destination' && standbyState(pair, named) === 'following';
+  if (isReplica || !isStandbyAgain) return undefined;
+  return { at: named, record: { ...record, epoch: found.epoch + 1, isAtStandby: true } };
+}
+
+/** Returns why the record does not lead clients to the primary, and what to do. */
+export function findProblem(
+  pair: PairView,
+  decision: PrimaryDecision,
+  { primary }: ServiceFacts,
+): string | undefined {
+  const { conflict, record } = decision;
+  const id = pair[primary].clusterId?.toString(16);
+  const remedy =
+    id === undefined
+      ? ''
+      : `: if cluster ${id} is the primary, run \`etcd-syncer promote --confirm-primary=${id}\``;
+  if (conflict !== undefined) return `${conflict}${remedy}`;
+  if (record === undefined) return undefined;
+  if (!record.isOpen) return describeClosed(record.primary);
+  // A cluster that has just become a standby has a newer record than the service's status.
+  if (primary === decision.primary || standbyState(pair, primary)) return undefined;
+  return `the primary record names cluster ${record.primary.toString(16)}${remedy}`;
+}

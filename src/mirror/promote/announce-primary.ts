@@ -1,0 +1,89 @@
+import { toSyncerError } from '../../base/errors/errors.ts';
+import { EMPTY_BYTES, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { required } from '../../base/util/required.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
+import { describeClosed, nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
+import { PrimaryStore } from '../../clusters/primary/store.ts';
+import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { keysUnder } from '../../etcd/client/prefix.ts';
+import { unlessDenied } from '../../old-source/probe.ts';
+import type {
+  PromotionFacts,
+  PromotionIssue,
+  PromotionRequest,
+} from '../../server/promotion/types.ts';
+import { isKubernetesObject, KUBERNETES_PREFIX } from '../audit/key-survey.ts';
+import { revisionWarnings } from './revisions.ts';
+
+type Host = Pick<Context, 'config' | 'logger'>;
+
+interface OpenedPromotion {
+  readonly client: EtcdClient;
+  readonly checkpoint: Checkpoint;
+  readonly facts: PromotionFacts;
+  readonly request: PromotionRequest;
+  /** True if another process has opened it. Later operations may then have higher epochs. */
+  readonly wasOpen: boolean;
+}
+
+/**
+ * Writes the primary record for a promotion that has opened the destination, unless it is there
+ * already. Returns what the operator has left to do. A refused write does not fail the promotion.
+ */
+export async function announcePrimary(
+  context: Host,
+  promotion: OpenedPromotion,
+  signal: AbortSignal,
+): Promise<readonly PromotionIssue[]> {
+  if (promotion.checkpoint.promoted?.isRehearsal) return [];
+  try {
+    const { isOpen, primary } = await retry(() => writeRecord(context, promotion), {
+      logger: context.logger,
+      signal,
+      what: 'write the primary record',
+      maxDelayMs: 2_000,
+      isPermanent: ({ code }) => code !== 'DEST_UNREACHABLE',
+    });
+    return isOpen ? [] : [{ text: describeClosed(primary) }];
+  } catch (error) {
+    signal.throwIfAborted();
+    const { code, message } = toSyncerError(error);
+    const text = `could not write the primary record (${message}): fix the cause, and then restart etcd-syncer or, if it is not running, repeat this command`;
+    return [{ code, text }];
+  }
+}
+
+async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<PrimaryRecord> {
+  const { config } = context;
+  const { client, checkpoint, facts, request, wasOpen } = promotion;
+  const { atMs } = required(checkpoint.promoted, 'the promotion record');
+  const [{ clusterId }, isUnsafe, highest] = await Promise.all([
+    readHeader(client, utf8ToByteString(config.checkpointPrefix)),
+    revisionWarnings(facts, request).length > 0 && hasKubernetesKeys(client, keyFilterOf(config)),
+    wasOpen ? 0 : readHighestEpoch(context),
+  ]);
+  const roles = { primary: clusterId, standby: checkpoint.clusterId };
+  return await new PrimaryStore(client, config.checkpointPrefix, roles).update(stored => {
+    if (stored?.promotedMs === atMs) return stored;
+    const epoch = nextEpoch(atMs, stored?.epoch, checkpoint.history, highest);
+    return { ...roles, epoch, cause: 'promotion', isOpen: !isUnsafe, promotedMs: atMs };
+  });
+}
+
+async function hasKubernetesKeys(client: EtcdClient, filter: KeyFilter): Promise<boolean> {
+  const registry = filter.map(KUBERNETES_PREFIX);
+  for (const prefix of new Set([...(registry ? [registry] : []), ...filter.destinationPrefixes])) {
+    const first = (await unlessDenied(client.range({ ...keysUnder(prefix), limit: 1 })))?.kvs[0];
+    if (first === undefined) continue;
+    const key = filter.unmap(toByteString(first.key ?? EMPTY_BYTES));
+    if (key.startsWith(KUBERNETES_PREFIX) || isKubernetesObject(first.value ?? EMPTY_BYTES))
+      return true;
+  }
+  return false;
+}

@@ -1,0 +1,71 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
+import { nextEpoch, type PrimaryRecord, type Roles } from '../../clusters/primary/record.ts';
+import type { Context } from '../../config/context.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
+import { txnAsRoot } from '../core/skip-revisions.ts';
+import { readPromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
+import type { ReplicaSession } from '../session/session.ts';
+import { encodePrimaryTxn, nextStandbyEpoch, warnIfClosed } from './primary-entry.ts';
+
+/** The primary record that a session writes when it promotes its standby. No method rejects. */
+export class Announcement {
+  readonly #context: Context;
+  readonly #session: ReplicaSession;
+  #highestEpoch = 0;
+  #isMarked = false;
+
+  constructor(context: Context, session: ReplicaSession) {
+    this.#context = context;
+    this.#session = session;
+  }
+
+  /** Learns the current epoch from the standby. Call it before clients have to wait. */
+  async prepare(): Promise<void> {
+    this.#raise(await nextStandbyEpoch(this.#context, this.#session.clientPorts, this.#roles));
+  }
+
+  /** Notes, also for a later process, that clients may keep revisions or watches of the source. */
+  async markMisleading(): Promise<void> {
+    this.#isMarked = true;
+    await storePromotionFacts(this.#context, stored => ({ ...stored, mayMislead: true }));
+  }
+
+  /** Reads what earlier processes have stored. */
+  async load(): Promise<void> {
+    const { config, logger } = this.#context;
+    this.#raise(await readHighestEpoch(this.#context));
+    try {
+      this.#isMarked ||= (await readPromotionFacts(config.dataDir)).mayMislead === true;
+    } catch (error) {
+      logger.warn({ reason: errorText(error) }, 'could not read how the promotion began');
+      this.#isMarked = true;
+    }
+  }
+
+  /** Returns the raft entry. */
+  encode(cause: PrimaryRecord['cause']): Uint8Array {
+    const record = { ...this.#roles, epoch: nextEpoch(Date.now(), this.#highestEpoch), cause };
+    const mayMislead = cause !== 'switchover' && this.#mayMislead;
+    const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, mayMislead);
+    return txnAsRoot(txn, requestId(this.#session.cluster.virtual[0].id));
+  }
+
+  /** Returns a warning if the members have closed the record. */
+  async check(): Promise<readonly string[]> {
+    if (!this.#mayMislead) return [];
+    return await warnIfClosed(this.#context, this.#session.clientPorts, this.#roles);
+  }
+
+  get #roles(): Roles {
+    return { primary: this.#session.cluster.clusterId, standby: this.#session.learner.clusterId };
+  }
+
+  get #mayMislead(): boolean {
+    return this.#isMarked || this.#session.watchReset.failure !== undefined;
+  }
+
+  #raise(epoch: number): void {
+    this.#highestEpoch = Math.max(this.#highestEpoch, epoch);
+  }
+}

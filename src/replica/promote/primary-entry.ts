@@ -1,0 +1,93 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { toByteString } from '../../base/model/bytes.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
+import {
+  describeClosed,
+  encodePrimaryRecord,
+  nextEpoch,
+  primaryKey,
+  type PrimaryRecord,
+  type Roles,
+} from '../../clusters/primary/record.ts';
+import { PrimaryStore } from '../../clusters/primary/store.ts';
+import type { Context } from '../../config/context.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { FAILURE, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
+import { KUBERNETES_KEY } from '../../server/promotion/compaction-facts.ts';
+import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
+
+/*
+ * A promotion may have nothing but the standby's peer ports. It therefore writes the primary record
+ * as a raft entry, just before it lets the real members lead, and does not depend on reading it.
+ */
+
+const READ_TIMEOUT_MS = 1_000;
+
+/**
+ * Encodes the transaction that stores a promotion's record.
+ *
+ * @param mayMislead true if clients may keep revisions or watches of the source. The members then
+ *   close the record if they hold Kubernetes' data.
+ */
+export function encodePrimaryTxn(
+  checkpointPrefix: string,
+  record: Omit<PrimaryRecord, 'isOpen'>,
+  mayMislead: boolean,
+): Uint8Array {
+  const key = primaryKey(checkpointPrefix, record);
+  const txn = new Writer();
+  if (mayMislead) writeVersionCompare(txn, toByteString(KUBERNETES_KEY), 0);
+  writePutOp(txn, key, encodePrimaryRecord({ ...record, isOpen: true }), 0n);
+  if (mayMislead)
+    writePutOp(txn, key, encodePrimaryRecord({ ...record, isOpen: false }), 0n, FAILURE);
+  return txn.finish();
+}
+
+/** Returns an epoch above that of the standby's record, if it can be read. Needs no leader, and never rejects. */
+export async function nextStandbyEpoch(
+  context: Context,
+  options: ClientPortsOptions,
+  roles: Roles,
+): Promise<number> {
+  const stored = await readStandbyRecord(context, options, roles, { serializable: true });
+  return nextEpoch(Date.now(), stored?.epoch, await readHighestEpoch(context));
+}
+
+/** Returns undefined if the standby has no record, or does not show it in time. */
+async function readStandbyRecord(
+  context: Context,
+  options: ClientPortsOptions,
+  roles: Roles,
+  { serializable = false } = {},
+): Promise<PrimaryRecord | undefined> {
+  const { config, logger } = context;
+  using ports = new ClientPorts(context, options);
+  const deadline = AbortSignal.timeout(READ_TIMEOUT_MS);
+  const readAt = async (member: Member): Promise<PrimaryRecord | undefined> =>
+    await tryEachPort(await ports.findFor(member), client => {
+      client.requiresLeader = !serializable;
+      return orAborted(
+        new PrimaryStore(client, config.checkpointPrefix, roles).read({ serializable }),
+        deadline,
+      );
+    });
+  try {
+    return await orAborted(Promise.any(options.members.map(readAt)), deadline);
+  } catch (error) {
+    logger.info({ reason: errorText(error) }, 'could not read the primary record');
+    return undefined;
+  }
+}
+
+/** Returns the warning for a promoted standby whose members may have closed the record. */
+export async function warnIfClosed(
+  context: Context,
+  options: ClientPortsOptions,
+  roles: Roles,
+): Promise<readonly string[]> {
+  const record = await readStandbyRecord(context, options, roles);
+  if (record?.isOpen) return [];
+  return [`${record ? '' : 'if this cluster serves Kubernetes, '}${describeClosed(roles.primary)}`];
+}

@@ -1,0 +1,180 @@
+import { errorText, toSyncerError } from '../../../base/errors/errors.ts';
+import { createLogger } from '../../../base/logger.ts';
+import { startRepeating } from '../../../base/util/pause.ts';
+import {
+  type ClusterView,
+  decidePrimary,
+  type PairSide,
+  type PairView,
+  unseen,
+} from '../../../clusters/primary/decide.ts';
+import { raiseHighestEpoch } from '../../../clusters/primary/highest-epoch.ts';
+import { type OpenDestination, PairAccess } from '../../../clusters/primary/pair-access.ts';
+import { findProblem, planRepair, type ServiceFacts } from '../../../clusters/primary/review.ts';
+import type { Context } from '../../../config/context.ts';
+import type { Config } from '../../../config/options.ts';
+import type { PrimaryStatus } from '../fields/primary-status.ts';
+import { situationOf } from '../situation.ts';
+import type { Status } from '../status.ts';
+
+const POLL_MS = 3_000;
+/** etcd logs each refusal, and each new login is a raft entry. */
+const REFUSED_RETRY_MS = 600_000;
+const REFUSALS: readonly string[] = ['SOURCE_PERMISSION', 'SOURCE_UNAUTHORISED'];
+
+interface Service {
+  readonly status: () => Status;
+  readonly currentConfig: () => Promise<Config>;
+  readonly openDestination: OpenDestination | undefined;
+}
+
+/** Reads the primary record for /status, and writes one that an earlier release has left unwritten. */
+export class PrimaryWatch {
+  readonly #context: Context;
+  readonly #service: Service;
+  /** Nothing that was read in one stage is used in the next. */
+  #stage: string | undefined;
+  #access: PairAccess | undefined;
+  #status: PrimaryStatus | undefined;
+  #sourceDueMs = 0;
+
+  constructor(context: Context, service: Service) {
+    this.#context = context;
+    this.#service = service;
+  }
+
+  statusIn(status: Status): PrimaryStatus | undefined {
+    return stageOf(status) === this.#stage ? this.#status : undefined;
+  }
+
+  start(): AsyncDisposable {
+    const polling = startRepeating(signal => this.#poll(signal).catch(this.#logFailure), POLL_MS);
+    return {
+      [Symbol.asyncDispose]: async () => {
+        await polling[Symbol.asyncDispose]();
+        this.#access?.[Symbol.dispose]();
+      },
+    };
+  }
+
+  async #poll(signal: AbortSignal): Promise<void> {
+    const status = this.#service.status();
+    if (stageOf(status) !== this.#stage) this.#enter(stageOf(status));
+    const facts = factsOf(status);
+    if (facts === undefined) return;
+    const config = await this.#service.currentConfig();
+    // Replication logs the connection errors.
+    this.#access ??= new PairAccess(
+      { ...this.#context, config, logger: createLogger({ level: 'silent', format: 'json' }) },
+      this.#service.openDestination,
+    );
+    const sourceId = (await config.dataDir.clusterId()) ?? idOf(status.source.cluster_id);
+    const known = {
+      source: unseen(sourceId),
+      destination: unseen(idOf(status.destination.cluster_id)),
+    };
+    const pair = await this.#read(this.#access, known, facts, signal);
+    if (stageOf(this.#service.status()) !== this.#stage) return;
+    const repair = planRepair(pair, facts);
+    if (repair !== undefined) {
+      const { epoch } = await this.#access.write(repair.at, repair.record, signal);
+      return this.#context.logger.info({ epoch }, 'wrote the missing primary record');
+    }
+    this.#publish(pair, facts);
+    await raiseHighestEpoch(this.#context, this.#status?.epoch ?? 0);
+  }
+
+  #enter(stage: string): void {
+    this.#access?.[Symbol.dispose]();
+    this.#access = this.#status = undefined;
+    this.#stage = stage;
+    this.#sourceDueMs = 0;
+  }
+
+  /** Rejects if the cluster that should have the record does not respond. */
+  async #read(
+    access: PairAccess,
+    known: PairView,
+    facts: ServiceFacts,
+    signal: AbortSignal,
+  ): Promise<PairView> {
+    const readSource = (): Promise<ClusterView> => this.#readSource(access, signal);
+    if (facts.primary === 'source' && facts.isReplica) {
+      // The standby is a copy, and a login there would be forwarded to the source.
+      return { ...known, source: await readSource() };
+    }
+    const pair = { ...known, destination: await access.read('destination', signal) };
+    if (facts.primary === 'destination') {
+      // A lost source would delay the first result.
+      if (this.#status === undefined && decidePrimary(pair).primary === 'destination') return pair;
+      return { ...pair, source: (await readSource().catch(this.#logFailure)) ?? known.source };
+    }
+    if (facts.reversals > 0) return { ...pair, source: await readSource() };
+    // A mirror that was never promoted has no reason to ask its source.
+    if (pair.destination.records.length === 0) return pair;
+    return { ...pair, source: (await readSource().catch(this.#logFailure)) ?? known.source };
+  }
+
+  async #readSource(access: PairAccess, signal: AbortSignal): Promise<ClusterView> {
+    if (!access.hasSource || performance.now() < this.#sourceDueMs)
+      throw new Error("etcd-syncer has no access to the source's record");
+    try {
+      return await access.read('source', signal);
+    } catch (error) {
+      if (REFUSALS.includes(toSyncerError(error).code))
+        this.#sourceDueMs = performance.now() + REFUSED_RETRY_MS;
+      throw error;
+    }
+  }
+
+  #publish(pair: PairView, facts: ServiceFacts): void {
+    const decision = decidePrimary(pair);
+    const { record, conflict, isOpen: open } = decision;
+    const problem = findProblem(pair, decision, facts);
+    if (problem !== undefined && problem !== this.#status?.problem)
+      this.#context.logger.warn(problem);
+    const named = record && {
+      cluster_id: record.primary.toString(16),
+      epoch: record.epoch,
+      cause: record.cause,
+    };
+    this.#status = (record ?? problem) ? { ...named, open, conflict, problem } : undefined;
+  }
+
+  readonly #logFailure = (error: unknown): undefined =>
+    void this.#context.logger.debug(
+      { reason: errorText(error) },
+      'could not check the primary record',
+    );
+}
+
+function stageOf(status: Status): string {
+  const { switchover, direction, promotion, undo } = status;
+  return [
+    situationOf(status),
+    switchover?.count,
+    direction?.source,
+    promotion?.promoted_at,
+    undo?.started_at,
+  ].join();
+}
+
+/** Returns undefined unless the service's own work shows which cluster is the primary. */
+function factsOf(status: Status): ServiceFacts | undefined {
+  const { mode, switchover, direction } = status;
+  const primary = primaryIn(status);
+  const reversals =
+    switchover?.count ?? (direction === undefined ? 0 : 2 - Number(direction.reversed));
+  return primary && { isReplica: mode === 'replica', primary, reversals };
+}
+
+function primaryIn(status: Status): PairSide | undefined {
+  const situation = situationOf(status);
+  if (situation === 'promoted') return 'destination';
+  const isFollowing = situation === 'following' && status.phase === 'replicating';
+  return isFollowing || situation === 'rehearsing' ? 'source' : undefined;
+}
+
+function idOf(hex = '0'): bigint | undefined {
+  return BigInt(`0x${hex}`) || undefined;
+}

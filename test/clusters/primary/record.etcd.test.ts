@@ -1,0 +1,155 @@
+// @module-tag ci
+
+import { describe, expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { TlsSource } from '../../../src/base/tls/tls.ts';
+import { connectToMember } from '../../../src/clusters/member-client.ts';
+import { decidePrimary, unseen } from '../../../src/clusters/primary/decide.ts';
+import { readClusterView } from '../../../src/clusters/primary/read.ts';
+import type { EtcdCluster } from '../../kit/cluster.ts';
+import { Program } from '../../kit/program.ts';
+import { longTest } from '../../kit/long.ts';
+import { REHEARSE, revisionOf, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
+
+const PREFIX = '__etcd_syncer__/';
+const RECORDS = `--prefix ${PREFIX}primary/`;
+const FAILOVER = ['promote', '--accept-loss'];
+
+async function viewOf({ members }: EtcdCluster, user?: string) {
+  const tls = await TlsSource.open({}, createLogger({ level: 'silent', format: 'json' }));
+  using client = connectToMember(members[0]?.clientUrl ?? '', tls, {
+    user,
+    password: user && 'pw',
+  });
+  return await readClusterView(client, PREFIX).finally(() => tls.close());
+}
+
+/** Decides as a reader would that reaches only the configured destination. */
+async function decideAt(standby: EtcdCluster, user?: string) {
+  return decidePrimary({ source: unseen(), destination: await viewOf(standby, user) });
+}
+
+async function replicating(flag: string, ...commands: string[]) {
+  const pair = await startPair([flag]);
+  await run(pair.source, 'put a 1', ...commands);
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  const decide = async () =>
+    decidePrimary({ source: await viewOf(pair.source), destination: await viewOf(pair.standby) });
+  return { ...pair, decide, standbyId: (await viewOf(pair.standby)).clusterId.toString(16) };
+}
+
+async function runSuggestion(text: string): Promise<void> {
+  const [, line = ''] = /`etcd-syncer (promote --confirm-primary[^`]*)`/.exec(text) ?? [];
+  await using program = new Program(line.split(' '));
+  expect(await program.exited(), text + program.stderr).toBe(0);
+}
+
+describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', flag => {
+  const isReplica = flag === '--mode=replica';
+  const mainTest = flag === '--source=watch' ? longTest : test;
+
+  mainTest('a promotion and its undo raise the epoch, and a rehearsal does not', async () => {
+    await using pair = await replicating(flag);
+    const { source, syncer, command, decide, standbyId } = pair;
+    await command(REHEARSE);
+    expect(await decide()).toEqual({ primary: 'source', isOpen: true });
+    await command(UNDO);
+    await syncer.caughtUp();
+    expect(await revisionOf(source)).toBe(2);
+
+    await command(FAILOVER);
+    const promoted = await decide();
+    expect(promoted).toMatchObject({
+      primary: 'destination',
+      isOpen: true,
+      record: { cause: 'promotion' },
+    });
+    await syncer.until(({ primary_record }) => primary_record?.cluster_id === standbyId);
+
+    expect(await command([...UNDO, `--cluster-id=${standbyId}`])).not.toMatch(/Saved [1-9]/);
+    const undone = decidePrimary({ source: await viewOf(source), destination: unseen() });
+    expect(undone).toMatchObject({ primary: 'source', isOpen: true, record: { cause: 'undo' } });
+    expect(undone.record?.epoch).toBeGreaterThan(promoted.record?.epoch ?? Infinity);
+    await syncer.until(
+      ({ primary_record, verdict }) =>
+        primary_record?.cause === 'undo' && verdict?.state === 'good',
+    );
+    await command(['check']);
+    await command(['promote', '--dry-run']);
+  });
+
+  longTest(
+    'a missing record is written, a conflict is shown, and the way back outranks a fast clock',
+    async () => {
+      await using pair = await replicating(flag);
+      const { source, standby, syncer, command, decide, standbyId } = pair;
+      await command(FAILOVER);
+      await syncer.kill();
+      await run(standby, `del ${RECORDS}`);
+      syncer.start();
+      await syncer.until(({ primary_record }) => primary_record?.cluster_id === standbyId);
+
+      const [key, value = ''] = (await standby.etcdctl(`get ${RECORDS}`.split(' '))).split('\n');
+      const ahead = { ...JSON.parse(value), epoch: 2 * Date.now() };
+      await run(standby, `put ${key} ${JSON.stringify(ahead)}`);
+      await run(
+        source,
+        `put ${key} ${JSON.stringify({ ...ahead, primary: ahead.standby, standby: standbyId })}`,
+      );
+      await syncer.until(({ primary_record }) => primary_record?.conflict !== undefined);
+      await runSuggestion((await syncer.status()).primary_record?.problem ?? '');
+
+      expect(await command(['failback', '--yes'])).not.toMatch(/Saved [1-9]/);
+      await syncer.caughtUp();
+      expect(await decide()).toMatchObject({ primary: 'destination', isOpen: true });
+      await syncer.until(({ primary_record }) => primary_record?.cause === 'confirmation');
+      await command(isReplica ? ['switchover', '--yes'] : ['promote']);
+      expect(await decide()).toMatchObject({ primary: 'source', isOpen: true });
+    },
+  );
+
+  for (const extra of [[], ['--standby-only']])
+    longTest(
+      `an unsafe failover ${extra} of Kubernetes stays closed until it is confirmed`,
+      async () => {
+        const writes = Array.from({ length: 20 }, () => 'put compact_rev_key 1');
+        await using pair = await replicating(flag, 'put /registry/pods/a 1', ...writes);
+        const { source, standby, syncer, command } = pair;
+        await source.members[0]?.stop('SIGKILL');
+        if (extra.length > 0) await syncer.kill();
+        const output = await command([
+          ...FAILOVER,
+          ...extra,
+          isReplica ? '--keep-watches' : '--bump-limit=0',
+        ]);
+        expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
+        await runSuggestion(output);
+
+        await run(
+          standby,
+          'user add root:pw',
+          'user add reader:pw',
+          'role add reader',
+          `role grant-permission reader read --prefix ${PREFIX}`,
+          'user grant-role reader reader',
+          'auth enable',
+        );
+        expect(await decideAt(standby, 'reader')).toMatchObject({
+          primary: 'destination',
+          isOpen: true,
+        });
+      },
+    );
+
+  longTest('a failover during a rehearsal writes the record', async () => {
+    await using pair = await replicating(flag);
+    await pair.command(REHEARSE);
+    expect(await pair.command(['promote', `--confirm-primary=${pair.standbyId}`], 3)).toContain(
+      'promote it first',
+    );
+    await pair.source.members[0]?.stop('SIGKILL');
+    await pair.command(FAILOVER);
+    expect(await decideAt(pair.standby)).toMatchObject({ primary: 'destination', isOpen: true });
+  });
+});

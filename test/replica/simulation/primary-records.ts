@@ -1,0 +1,26 @@
+import type { AppliedState } from './etcd/applied-state.ts';
+import type { ModelMember } from './etcd/member.ts';
+import type { Cluster, World } from './world.ts';
+
+function recordIn({ primaryRecord }: AppliedState): { epoch: number; primary?: string } {
+  return JSON.parse(primaryRecord ?? '{"epoch":0}');
+}
+
+/** Checks the primary record, as a reader that never forgets an epoch would see it. */
+export class PrimaryRecords {
+  #highest = 0;
+
+  written({ name, state }: ModelMember, before: AppliedState): void {
+    const { epoch } = recordIn(state);
+    if (epoch <= recordIn(before).epoch) throw new Error(`${name} did not raise the epoch`);
+    this.#highest = Math.max(this.#highest, epoch);
+  }
+
+  converged({ members, clusters: [first] }: World, { id }: Cluster): void {
+    for (const { name, state } of members) {
+      const { epoch, primary = first.id.toString(16) } = recordIn(state);
+      if (primary !== id.toString(16)) throw new Error(`the record at ${name} names the standby`);
+      if (epoch < this.#highest) throw new Error(`${name} has gone back to an older epoch`);
+    }
+  }
+}
