@@ -3,6 +3,7 @@ import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type Reporter, type TestSpecification } from 'vitest/node';
+import { NO_LOCAL_SERVICES } from './test/kit/main-file.ts';
 import { NotRunReporter } from './test/kit/not-run.ts';
 import { requirements } from './test/kit/requirements.ts';
 import { IS_NIGHTLY, startsServers, TIER, TIERS, type Tier, tierOf } from './test/kit/tiers.ts';
@@ -56,7 +57,7 @@ function project(name: ReturnType<typeof projectOf>) {
   const include = FILES.filter(file => file.project === name)
     .filter(({ tier }) => TIER === undefined || IS_NIGHTLY || tier === TIER)
     .map(({ path }) => path);
-  return { name, include, tags: TAGS };
+  return { name, include, tags: TAGS, env: NO_LOCAL_SERVICES };
 }
 
 /** By default, `expect.poll` gives up after a second. */

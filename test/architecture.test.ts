@@ -30,6 +30,7 @@ const FOLDERS = [
   'sources',
   'replica',
   'init',
+  'pair',
   'cli',
 ];
 /** Likewise inside src/replica. The files in its root come last. */

@@ -8,7 +8,7 @@ import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { binariesFor } from './kit/binaries.ts';
 import { cleanEnvironment } from './kit/cluster.ts';
-import { MAIN } from './kit/main-file.ts';
+import { MAIN, servicesUnder } from './kit/main-file.ts';
 import { freePort, freePortRange } from './kit/ports.ts';
 
 const END_OF_STEP = '--- end of step ---';
@@ -48,7 +48,11 @@ test('the commands of the tutorial print what it says', async () => {
   const launcher = `#!/bin/sh\nexec '${process.execPath}' '${MAIN}' "$@"\n`;
   writeFileSync(join(bin, 'etcd-syncer'), launcher, { mode: 0o700 });
   const { etcd } = await binariesFor('3.6');
-  const env = { ...cleanEnvironment(), PATH: `${bin}:${dirname(etcd)}:${process.env.PATH}` };
+  const env = {
+    ...cleanEnvironment(),
+    ...servicesUnder(dir),
+    PATH: `${bin}:${dirname(etcd)}:${process.env.PATH}`,
+  };
   const script = steps.map(({ commands }) => commands).join(`echo '${END_OF_STEP}'\n`);
   // The shell gets its own process group, so that its servers can be killed if the test fails.
   const shell = spawn('bash', ['-c', `exec 2>&1\n${script}`], { cwd, env, detached: true });

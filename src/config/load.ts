@@ -32,6 +32,9 @@ export const DEFAULT_VARIABLES: Readonly<Partial<Record<OptionName, string>>> = 
   afterPromote: 'ETCD_SYNCER_AFTER_PROMOTE_DEFAULT',
 };
 
+/** Limits a command's search for its pair to one folder. It is no option, since the search finds those. */
+export const SEARCH_ROOT_VARIABLE = 'ETCD_SYNCER_SEARCH_ROOT';
+
 /**
  * etcdctl's variables, by the option that means the same for the source. Only `init` reads them,
  * because a shell's variables may name either cluster.
@@ -124,6 +127,7 @@ export function unknownVariables(environment: NodeJS.ProcessEnv): readonly strin
     ...flags.map(environmentName),
     ...PASSWORDS.map(environmentName),
     ...Object.values(DEFAULT_VARIABLES),
+    SEARCH_ROOT_VARIABLE,
   ]);
   return Object.keys(environment).filter(
     name =>

@@ -16,7 +16,7 @@ import { withCompleteCommands } from '../../src/server/status/text/suggestions.t
 import { binariesFor } from '../kit/binaries.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
-import { MAIN } from '../kit/main-file.ts';
+import { MAIN, NO_LOCAL_SERVICES, servicesUnder } from '../kit/main-file.ts';
 import { Pair } from '../kit/pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import type { Syncer, SyncerOptions } from '../kit/syncer.ts';
@@ -42,14 +42,14 @@ class Operator implements Disposable {
   get syncerOptions(): SyncerOptions {
     const dataDir = this.#folder.path("it's data");
     mkdirSync(dataDir, { mode: 0o700 });
-    return { dataDir, env: { XDG_RUNTIME_DIR: this.#folder.dir } };
+    return { dataDir };
   }
 
   async paste(line: string, findsService = false): Promise<{ code: number; output: string }> {
     const { dir } = this.#folder;
     const env = {
       PATH: `${dir}:${dirname(programs.etcdctl)}`,
-      XDG_RUNTIME_DIR: findsService ? dir : '/nonexistent',
+      ...(findsService ? servicesUnder(dir) : NO_LOCAL_SERVICES),
     };
     const shell = spawn('/bin/sh', ['-c', `${line} 2>&1`], { cwd: dir, env });
     const [output, [code]] = await Promise.all([text(shell.stdout), once(shell, 'close')]);

@@ -10,5 +10,10 @@ export function mainFile(): string {
 
 export const MAIN = mainFile();
 
+/** The environment in which commands find only the services and files under `dir`. */
+export function servicesUnder(dir: string): Record<string, string> {
+  return { XDG_RUNTIME_DIR: dir, ETCD_SYNCER_SEARCH_ROOT: dir };
+}
+
 /** Keeps the services of concurrent tests, and the developer's own, from finding each other. */
-export const NO_LOCAL_SERVICES = { XDG_RUNTIME_DIR: '/nonexistent' } as const;
+export const NO_LOCAL_SERVICES = servicesUnder('/nonexistent');

@@ -7,13 +7,13 @@ import { type Context, contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { completeEtcdctl } from '../../config/suggestions.ts';
 import { removeStoredLearner } from '../../learner/membership/remove-learner.ts';
+import { hasAdminSocket } from '../../pair/find/service-list.ts';
 import { isMarkedPromoted } from '../../replica/records/end-markers.ts';
 import { releaseStandby } from '../../replica/setup/release-standby.ts';
 import { removeSharedLearner } from '../../sources/raft/ha/remove-shared-learner.ts';
 import { recordLeft } from '../../storage/data-dir/left-learner.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
-import { hasAdminSocket } from '../options/local-services.ts';
 import { inCurrentDirection } from '../stored-direction.ts';
 
 /*

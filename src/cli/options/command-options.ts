@@ -13,8 +13,10 @@ import { type Command, namesOf, type Option, withoutSecret } from '../../config/
 import { type Config, OPTIONS, type OptionName, optionsByHeading } from '../../config/options.ts';
 import { completeCommands } from '../../config/suggestions.ts';
 import { PACKAGED_CONFIG } from '../../config/systemd.ts';
+import { LOCAL_CONFIG } from '../../pair/find/candidates.ts';
+import { findOptions } from '../../pair/find/find-options.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
-import { findOptions, LOCAL_CONFIG } from './find-options.ts';
+import { effectOf } from './effects.ts';
 import { configureOptionHelp } from './option-help.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
 
@@ -79,8 +81,11 @@ function addFoundOptions(commander: Commander): void {
   const found = findOptions({
     flags,
     environment: process.env,
-    mayGuess: !['run', 'bootstrap'].includes(commander.name()),
-    warn: text => commander.configureOutput().writeErr?.(`warning: ${printable(text)}\n`),
+    effect: effectOf(commander),
+    tell: text => {
+      for (const line of text.split('\n'))
+        commander.configureOutput().writeErr?.(`${printable(line)}\n`);
+    },
   });
   for (const [name, value] of Object.entries(found)) commander.setOptionValue(name, value);
   // A message may say to stop the service first, after which it would no longer be found.

@@ -4,6 +4,8 @@ import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { type SocketPath, socketPath } from '../../base/util/socket-path.ts';
 
+export const LOCK_SOCKET = 'lock';
+
 const RACE_WINDOW_MS = 50;
 const STALE_SOCKET_CODES: readonly unknown[] = ['ECONNREFUSED', 'ENOENT', 'ENOTSOCK'];
 
@@ -22,7 +24,7 @@ export interface DirectoryLock extends AsyncDisposable {
  * created.
  */
 export async function lockDirectory(dir: string): Promise<DirectoryLock> {
-  const name = await socketPath(dir, 'lock');
+  const name = await socketPath(dir, LOCK_SOCKET);
   try {
     return lockOf(dir, await acquire(dir, name.path), name);
   } catch (error) {

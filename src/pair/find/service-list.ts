@@ -1,16 +1,18 @@
-import { existsSync, lstatSync, readdirSync, readlinkSync, type Stats } from 'node:fs';
+import { existsSync, lstatSync, readdirSync, readlinkSync } from 'node:fs';
 import { mkdir, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { errorText, systemCode } from '../../base/errors/errors.ts';
+import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { LoadedConfig } from '../../config/load.ts';
 import { storedOptionsText } from '../../config/stored-options.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { isTrusted, unlessAbsent } from './access.ts';
 
 /*
  * The services that a user runs on this host. Each has a symbolic link to its data directory, named
- * after its process ID, in a folder that only that user can write.
+ * after its process ID, in a folder that only that user can write. The folder depends on the login,
+ * so this list only adds what listening-sockets.ts cannot see: other network namespaces.
  */
 
 /**
@@ -58,34 +60,13 @@ export function hasAdminSocket(dataDir: string): boolean {
   return existsSync(new DataDir(dataDir).adminSocket);
 }
 
-/** True if the path exists, and only the caller or root can change it. */
-export function isTrusted(path: string): boolean {
-  const stats = statsOf(path);
-  if (stats === undefined) return false;
-  return [0, process.getuid?.()].includes(stats.uid) && (stats.mode & 0o022) === 0;
-}
-
 function folderOf({ XDG_RUNTIME_DIR }: NodeJS.ProcessEnv): string {
   return join(XDG_RUNTIME_DIR || tmpdir(), `etcd-syncer-${process.getuid?.()}`);
 }
 
 /** Any user can create a folder or a link of this name in /tmp. */
 function isOwnFolder(folder: string): boolean {
-  return isTrusted(folder) && statsOf(folder)?.isDirectory() === true;
-}
-
-function statsOf(path: string): Stats | undefined {
-  return unlessAbsent(() => lstatSync(path));
-}
-
-function unlessAbsent<T>(read: () => T): T | undefined {
-  try {
-    return read();
-  } catch (error) {
-    if (['ENOENT', 'ENOTDIR', 'EACCES', 'EINVAL'].includes(systemCode(error) ?? ''))
-      return undefined;
-    throw error;
-  }
+  return isTrusted(folder) && unlessAbsent(() => lstatSync(folder))?.isDirectory() === true;
 }
 
 function isRunning(pid: string): boolean {
