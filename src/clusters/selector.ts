@@ -1,3 +1,4 @@
+import { isUnreachable } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { firstAnswering } from '../base/net/paths.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
@@ -149,7 +150,7 @@ export class Selector implements EndpointSelector {
 
 /** A missing leader or a rejected certificate says more than an endpoint that is down. */
 function isTelling(error: SyncerError): boolean {
-  return isEtcdError(error, 'etcdserver') || !error.code.endsWith('_UNREACHABLE');
+  return isEtcdError(error, 'etcdserver') || !isUnreachable(error.code);
 }
 
 function mostTelling(failures: readonly unknown[]): SyncerError {

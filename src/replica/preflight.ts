@@ -80,6 +80,7 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   const options = { ...given, config: directedConfig(given.config, record, () => known) };
   const identity = yield* raftPreflight(options);
   yield* await checkOneCluster('source', options);
+  yield* await checkOneCluster('dest', options);
   // If `run` is resuming a promotion, skip the standby checks, since some virtual members may have
   // been removed already.
   const isPromoting =

@@ -38,7 +38,8 @@ function memberWith(
     snapshot,
     [Symbol.dispose]() {},
   };
-  return { client: { onNewConnection: () => connection } as unknown as EtcdClient, calls };
+  const client = { selectEndpoint: async () => 'a:2379', onNewConnection: () => connection };
+  return { client: client as unknown as EtcdClient, calls };
 }
 
 const policy = {

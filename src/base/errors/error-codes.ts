@@ -49,6 +49,11 @@ export function isRetried(code: ErrorCode): boolean {
   return ERROR_CODES[code].effect === 'retried';
 }
 
+/** True if a cluster's client port did not respond. */
+export function isUnreachable(code: ErrorCode): boolean {
+  return code === 'SOURCE_UNREACHABLE' || code === 'DEST_UNREACHABLE';
+}
+
 /** True if the source rejected the login or denied a permission. */
 export function isSourceAccessDenied(code: ErrorCode): boolean {
   return code === 'SOURCE_PERMISSION' || code === 'SOURCE_UNAUTHORISED';

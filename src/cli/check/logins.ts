@@ -48,14 +48,10 @@ export async function readLogins(path: string): Promise<readonly Login[]> {
 export function authenticateAt(client: EtcdClient): Authenticate {
   return async ({ user, password }) => {
     using userClient = client.as(user, password);
-    const { endpoint } = userClient;
     try {
       return (await userClient.isAuthEnabled()) ? 'logs in' : 'off';
     } catch (error) {
       if (error instanceof SyncerError && LOGIN_REJECTED.has(error.code)) return 'refused';
-      // The failed attempt made `userClient` move to another endpoint. Move `client` too, because a
-      // retry derives a new client from it and would otherwise hit the same endpoint.
-      if (userClient.endpoint !== endpoint) client.failOver(endpoint);
       throw error;
     }
   };

@@ -1,5 +1,5 @@
 import { type ServiceError, status } from '@grpc/grpc-js';
-import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { ERROR_CODES, type ErrorCode, isUnreachable } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 
 /*
@@ -80,7 +80,8 @@ export function isEndpointFailure(error: ServiceError): boolean {
 
 /** An endpoint that is down, or has an expired certificate, says nothing about the others. */
 export function mayWorkElsewhere(error: unknown): boolean {
-  return error instanceof SyncerError && /_UNREACHABLE$|^TLS_/.test(error.code);
+  if (!(error instanceof SyncerError)) return false;
+  return isUnreachable(error.code) || ERROR_CODES[error.code].about === 'connection';
 }
 
 /** Returns true if the server's error contains this text. */

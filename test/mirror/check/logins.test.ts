@@ -4,7 +4,7 @@ import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { DEAD, fakeMember } from './fake-member.ts';
 
-test('tries the next member after a login fails because the first is down', async () => {
+test('tries a login at the next member if the first is down', async () => {
   const token = pb.AuthenticateResponse.encode({ token: 't' }).finish();
   const alive = await fakeMember({ 'Auth/Authenticate': () => token });
   const options = { tls: undefined, user: undefined, password: undefined };
@@ -12,7 +12,5 @@ test('tries the next member after a login fails because the first is down', asyn
   onTestFinished(() => client.close());
   const logIn = authenticateAt(client);
   const ann = { user: 'ann', password: 'secret' };
-  await expect(logIn(ann)).rejects.toMatchObject({ code: 'DEST_UNREACHABLE' });
-  expect(await logIn(ann)).toBe('logs in');
   expect(await logIn(ann)).toBe('logs in');
 });

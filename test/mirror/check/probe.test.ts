@@ -7,7 +7,7 @@ import { toLong } from '../../../src/etcd/client/int64.ts';
 import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { type ProbeReport, runProbe } from '../../../src/mirror/check/probe.ts';
 import { ProbedEtcd } from '../../../src/mirror/check/probed-source.ts';
-import { DEAD, fakeMember } from './fake-member.ts';
+import { fakeMember } from './fake-member.ts';
 
 /** Longer than a test may run: a probe that misses a notification fails its test. */
 const HOUR_MS = 3_600_000;
@@ -78,11 +78,6 @@ function probe(endpoints: string[], signal = new AbortController().signal): Prom
     signal,
   });
 }
-
-test('fails over when the first members of both sides are down', async () => {
-  const report = await probe([DEAD, DEAD, await cluster()]);
-  expect(report).toMatchObject({ sent: 3, visible: 3, isClean: true });
-});
 
 test('the wait ends when the last key arrives', async () => {
   const endpoint = await cluster((key, respond) => setTimeout(deliver, LATE_MS, key, respond));

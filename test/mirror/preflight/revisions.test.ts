@@ -16,7 +16,7 @@ function check(rangeError: ErrorCode) {
   const destination = { range: async () => ({ header: { revision: 2 }, kvs }) };
   const source = {
     range: () => Promise.reject(new SyncerError(rangeError, 'refused')),
-    txnOf: async () => ({ header: { revision: 801 } }),
+    readKeys: async () => ({ header: { revision: 801 } }),
   };
   const config = { checkpointPrefix: '/checkpoints/' } as Config;
   return checkDestinationRevision(

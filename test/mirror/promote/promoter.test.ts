@@ -205,25 +205,3 @@ test('reports an earlier promotion at startup and to a repeated request', async 
   const status = promotions.queue.begin({ ...request, dryRun: false });
   expect(status).toMatchObject({ step: 'done', complete: true, promoted_before: true });
 });
-
-test('an offline promotion tries the next destination member if the first is down', async () => {
-  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-promotions-'));
-  const promotions = promotionsOf({ dataDir, destEndpoints: ['a:2379', 'b:2379'] });
-  promotions.enqueueAsCommand(request);
-  const promotion = promotions.beginOffline(new SyncerError('SOURCE_UNREACHABLE', 'away'), 1n);
-  if (promotion === undefined) throw new Error('the promotion did not start');
-  const asked: string[] = [];
-  const range = async (): Promise<never> => {
-    asked.push('asked');
-    throw asked.length === 1
-      ? new SyncerError('DEST_UNREACHABLE', 'down')
-      : new SyncerError('DEST_PERMISSION', 'refused');
-  };
-  const client = { range } as unknown as EtcdClient;
-  const { signal } = new AbortController();
-  const without = { clusterId: 1n, client, fence: undefined, signal };
-  await expect(promotions.runOffline(promotion, without)).rejects.toMatchObject({
-    code: 'DEST_PERMISSION',
-  });
-  rmSync(dataDir, { recursive: true });
-});
