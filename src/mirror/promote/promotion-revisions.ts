@@ -1,3 +1,5 @@
+import { toSyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
@@ -5,7 +7,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
-import type { RevisionWork, WriteRates } from '../../server/promotion/types.ts';
+import type { PromotionRequest, RevisionWork, WriteRates } from '../../server/promotion/types.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { RevisionBump } from './revision-bump.ts';
 import { isSmallWork } from './revisions.ts';
@@ -82,6 +84,22 @@ export class PromotionRevisions {
     let stale = 0;
     for await (const page of staleKeys(target, this.#keyOptions())) stale += page.length;
     return { revisions, keys: stale, hasOldRevisions, rates };
+  }
+
+  /** Like `estimate`, but a missing read permission is an error only if the revision must be raised. */
+  async estimateFor(
+    { bumpMargin, bumpLimit }: PromotionRequest,
+    target: number,
+    logger: Logger,
+  ): Promise<RevisionWork | undefined> {
+    try {
+      return await this.estimate(target, bumpLimit);
+    } catch (error) {
+      const { code, message } = toSyncerError(error);
+      if (bumpMargin !== undefined || code !== 'DEST_PERMISSION') throw error;
+      logger.warn({ code, reason: message }, "leaving the destination's revision unchanged");
+      return undefined;
+    }
   }
 
   /** Returns true if this many more revisions can be written within `seconds`. */

@@ -1,4 +1,4 @@
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
@@ -11,7 +11,6 @@ import {
   type PromotionRequest,
   type PromotionStatus,
   type PromotionStep,
-  type RevisionWork,
   type StepProgress,
   stepProgress,
 } from '../../server/promotion/types.ts';
@@ -394,7 +393,9 @@ export class MirrorPromotion {
     const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#context.config.source);
     // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
     if (request.bumpMargin !== undefined || mayRaise) {
-      this.#readiness.record({ work: await this.#estimateRevisionWork(revisions) });
+      const target = revisionTarget(this.#readiness.facts, request);
+      const work = await revisions.estimateFor(request, target, this.#context.logger);
+      this.#readiness.record({ work });
     }
     if (!request.dryRun || leasesRaised === 0) return;
     this.#readiness.record({ rates: await revisions.measure(leasesRaised) });
@@ -410,26 +411,6 @@ export class MirrorPromotion {
     if (dryRun) await read();
     else if (!acceptLoss) await this.#retry("read the destination's alarms", read, signal);
     return this.#readiness.facts.alarm !== undefined;
-  }
-
-  /**
-   * Estimates the work on revisions. A missing read permission is an error only if the revision
-   * must be raised.
-   */
-  async #estimateRevisionWork(revisions: PromotionRevisions): Promise<RevisionWork | undefined> {
-    const { bumpMargin, bumpLimit } = this.request;
-    const target = revisionTarget(this.#readiness.facts, this.request);
-    try {
-      return await revisions.estimate(target, bumpLimit);
-    } catch (error) {
-      const { code, message } = toSyncerError(error);
-      if (bumpMargin !== undefined || code !== 'DEST_PERMISSION') throw error;
-      this.#context.logger.warn(
-        { code, reason: message },
-        "leaving the destination's revision unchanged",
-      );
-      return undefined;
-    }
   }
 
   /**

@@ -1,40 +1,12 @@
 import { describe, expect, test } from 'vitest';
-import {
-  type ClusterView,
-  decidePrimary,
-  type Following,
-  unseen,
-} from '../../../src/clusters/primary/decide.ts';
+import { type ClusterView, decidePrimary, unseen } from '../../../src/clusters/primary/decide.ts';
 import {
   decodePrimaryRecord,
   encodePrimaryRecord,
   nextEpoch,
-  type PrimaryRecord,
   primaryKey,
 } from '../../../src/clusters/primary/record.ts';
-
-const [A, B, C] = [0xan, 0xbn, 0xcn];
-
-function names(
-  primary: bigint,
-  standby: bigint,
-  epoch: number,
-  more: Partial<PrimaryRecord> = {},
-): PrimaryRecord {
-  return { primary, standby, epoch, cause: 'promotion', isOpen: true, ...more };
-}
-
-function follows(source: bigint, state: Following['state'] = 'following'): Following {
-  return { source, state };
-}
-
-function at(id: bigint, ...facts: (PrimaryRecord | Following)[]): ClusterView {
-  return {
-    ...unseen(id),
-    records: facts.filter(each => 'epoch' in each),
-    follows: facts.filter(each => 'state' in each),
-  };
-}
+import { A, at, B, C, follows, names } from './views.ts';
 
 describe('decidePrimary', () => {
   // biome-ignore format: a table

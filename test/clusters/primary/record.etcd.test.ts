@@ -30,7 +30,7 @@ async function decideAt(standby: EtcdCluster, user?: string) {
 }
 
 async function replicating(flag: string, ...commands: string[]) {
-  const pair = await startPair([flag]);
+  const pair = await startPair([flag, '--after-promote']);
   await run(pair.source, 'put a 1', ...commands);
   pair.syncer.start();
   await pair.syncer.caughtUp();

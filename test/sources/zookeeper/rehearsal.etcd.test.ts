@@ -49,3 +49,26 @@ test.each(['observer', 'client'] as const)(
   },
   300_000,
 );
+
+test('the destination alone keeps the primary record of a promotion and its undo', async () => {
+  await using pair = await RegistryPair.start({ way: 'client', tickTime: 500 });
+  const { syncer } = pair;
+  const recordAfter = async (cause: string, ...args: readonly string[]) => {
+    const local = [`--http-listen=${syncer.httpAddress}`, `--data-dir=${syncer.dataDir}`];
+    await using program = new Program(['promote', '--yes', ...args, ...local, ...pair.args]);
+    expect(await program.exited(), program.stdout + program.stderr).toBe(0);
+    await syncer.until(({ primary_record }) => primary_record?.cause === cause);
+    return (await syncer.status()).primary_record;
+  };
+  await using _ = await shellWith(pair.ensemble, '/a');
+  syncer.start();
+  await syncer.caughtUp();
+  const { source, destination } = await syncer.status();
+  expect(await recordAfter('promotion', '--accept-loss')).toMatchObject({
+    cluster_id: destination.cluster_id,
+    open: true,
+  });
+  expect(
+    await recordAfter('undo', '--undo', `--cluster-id=${destination.cluster_id}`),
+  ).toMatchObject({ cluster_id: source.cluster_id, open: true });
+}, 300_000);

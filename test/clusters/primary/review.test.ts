@@ -1,0 +1,47 @@
+import { expect, test } from 'vitest';
+import { planConfirmation } from '../../../src/clusters/primary/confirm.ts';
+import { type ClusterView, decidePrimary, unseen } from '../../../src/clusters/primary/decide.ts';
+import {
+  findProblem,
+  planRepair,
+  type ServiceFacts,
+} from '../../../src/clusters/primary/review.ts';
+import { A, at, B, C, follows, names } from './views.ts';
+
+const MIRROR: ServiceFacts = { isReplica: false, primary: 'source', reversals: 0 };
+const REPLICA: ServiceFacts = { ...MIRROR, isReplica: true };
+const PROMOTED: ServiceFacts = { ...REPLICA, primary: 'destination' };
+
+// biome-ignore format: a table
+test.each<[string, ServiceFacts, ClusterView, ClusterView, string | undefined]>([
+  ['a pair that was never promoted', REPLICA, at(A), unseen(B), undefined],
+  ["an earlier release's failover", PROMOTED, unseen(A), at(B), 'b, epoch 1, at the destination'],
+  ["an earlier release's switchovers", { ...REPLICA, reversals: 3 }, at(B), unseen(A), 'b, epoch 3, at the source'],
+  ['a promoted replica with its old copy', PROMOTED, unseen(A), at(B, names(A, B, 5)), 'b, epoch 6, at the destination'],
+  ['a later decision at the source', PROMOTED, at(A, names(A, B, 5)), at(B, names(B, A, 4)), undefined],
+  ['an undo that the service has missed', PROMOTED, at(A), at(B, follows(A)), undefined],
+  ['a rehearsal that it takes for a promotion', PROMOTED, at(A), at(B, follows(A, 'rehearsing')), undefined],
+  ['a mirror that was made a standby by hand', MIRROR, at(A), at(B, follows(A), names(B, A, 5)), 'a, epoch 6, at the destination'],
+  ['a promotion that the service has missed', MIRROR, at(A), at(B, names(B, A, 5)), undefined],
+  ['a conflict', PROMOTED, at(A, names(A, B, 1)), at(B, names(B, A, 1)), undefined],
+])('the repair for %s', (_, service, source, destination, expected) => {
+  const plan = planRepair({ source, destination }, service);
+  expect(plan && `${plan.record.primary.toString(16)}, epoch ${plan.record.epoch}, at the ${plan.at}`).toBe(expected);
+});
+
+test('a record that names the other cluster is a problem, with a remedy', () => {
+  const pair = { source: at(A, names(B, A, 1)), destination: unseen(B) };
+  expect(findProblem(pair, decidePrimary(pair), REPLICA)).toContain('--confirm-primary=a');
+  expect(findProblem(pair, decidePrimary(pair), PROMOTED)).toBeUndefined();
+});
+
+test('a confirmation needs only its own cluster, if that tells the pair', () => {
+  const confirm = (destination: ClusterView) => () =>
+    planConfirmation({ source: unseen(), destination }, B, 1).record;
+  expect(confirm(at(B, names(B, A, 5, { isOpen: false })))()).toEqual(
+    names(B, A, 6, { cause: 'confirmation' }),
+  );
+  expect(confirm(at(B, names(B, A, 5), names(B, C, 5)))).toThrow('--cluster-id');
+  expect(confirm(at(B, follows(A)))).toThrow('promote it first');
+  expect(confirm(at(C))).toThrow('responds neither');
+});
