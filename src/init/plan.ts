@@ -1,17 +1,14 @@
 import { isIPv6 } from 'node:net';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
-import type { Member } from '../base/model/changes.ts';
 import type { Configuration } from '../base/model/configuration.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
-import { hostsOf } from '../config/hosts.ts';
 import type { Side } from '../config/load.ts';
 import { type Config, environmentName } from '../config/options.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
-import { urlOf } from '../etcd/client/endpoints.ts';
-import { hasUrl } from '../learner/membership/source-members.ts';
 import { requireCompatibleVersions } from '../replica/cluster/versions.ts';
 import type { Identity } from './certificates.ts';
+import { chooseEndpoints, isLoopback, isSecure, type Reach } from './endpoints.ts';
 import { missingPki, missingUser, type Settings, SIDE_NAMES, SIDES } from './request.ts';
 
 /* Decides the configuration from facts about both clusters and this host. It does no I/O. */
@@ -25,10 +22,8 @@ export interface Contents {
   readonly manager: string | undefined;
 }
 
-export interface Cluster {
+export interface Cluster extends Reach {
   readonly clusterId: bigint;
-  /** The voting etcd servers. */
-  readonly members: readonly Pick<Member, 'peerUrls' | 'clientUrls'>[];
   /** True if it has virtual members. Nothing else is then read from it. */
   readonly isStandby: boolean;
   readonly hasAuth: boolean;
@@ -103,7 +98,7 @@ export function plan(facts: Facts): Plan {
   return { summary: main.map(each => each.reason), choices: withGiven(choices, facts.given) };
 }
 
-/** The choices start from what was given for these, and only complete it. */
+/** The choices start from what was given for these, and take precedence. */
 const COMPLETED = /^(source|mode)$|Endpoints$/;
 
 /** Moves each given setting out of the choice that it overrides, whose reason is no longer true. */
@@ -228,16 +223,11 @@ function findReplicaObstacle({ config, given, source, dest }: Facts): string | u
 
 function describeCluster(side: Side, facts: Facts): Choice {
   const { config, given, identities } = facts;
-  const { clusterId, members, contents } = facts[side];
+  const { clusterId, contents } = facts[side];
   const { ca, cert, key } = identities[side] ?? {};
   const named = config[`${side}Endpoints`];
-  // The members' own URLs are no use behind a proxy, or from another network.
-  const isDirect = members.some(({ clientUrls }) => clientUrls.some(url => hasUrl(named, url)));
-  const others = members
-    .filter(({ clientUrls }) => isDirect && !clientUrls.some(url => hasUrl(named, url)))
-    .flatMap(({ clientUrls }) => clientUrls.find(url => isUsableBeside(named, url)) ?? []);
+  const { endpoints, note } = chooseEndpoints(side, named, facts[side]);
   const version = contents === undefined ? '' : `, etcd ${contents.version}`;
-  const added = others.length === 0 ? '' : ' Its other members were added, in case one is down.';
   const user = given[`${side}User`];
   const passwordFile = given[`${side}PasswordFile`];
   const variable =
@@ -245,9 +235,9 @@ function describeCluster(side: Side, facts: Facts): Choice {
       ? ` The password is read from ${environmentName(`${side}-password`)}.`
       : '';
   return {
-    reason: `The ${SIDE_NAMES[side]} is cluster ${clusterId.toString(16)}${version}.${added}${variable}`,
+    reason: `The ${SIDE_NAMES[side]} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}${variable}`,
     settings: {
-      [`${side}Endpoints`]: [...named, ...others],
+      [`${side}Endpoints`]: endpoints,
       [`${side}Cacert`]: given[`${side}Cacert`] ?? ca,
       [`${side}Cert`]: given[`${side}Cert`] ?? cert,
       [`${side}Key`]: given[`${side}Key`] ?? key,
@@ -255,12 +245,6 @@ function describeCluster(side: Side, facts: Facts): Choice {
       [`${side}PasswordFile`]: passwordFile,
     },
   };
-}
-
-function isUsableBeside(named: readonly string[], url: string): boolean {
-  if (!URL.canParse(url) || isWildcard(url)) return false;
-  const hasSameScheme = named.every(each => isSecure(each) === isSecure(url));
-  return hasSameScheme && (!isLoopback(url) || named.every(isLoopback));
 }
 
 function chooseDestinationLogin({ source, dest, config }: Facts): Choice[] {
@@ -407,12 +391,4 @@ function hasPeerTls(cluster: Cluster): boolean {
 /** As with a single etcd whose peer flags were left at their defaults. */
 function hasOnlyLocalPeers(cluster: Cluster, endpoints: readonly string[]): boolean {
   return peerUrlsOf(cluster).every(isLoopback) && !endpoints.some(isLoopback);
-}
-
-function isSecure(url: string): boolean {
-  return urlOf(url).startsWith('https:');
-}
-
-function isLoopback(url: string): boolean {
-  return hostsOf([url]).some(host => LOOPBACK.test(host));
 }

@@ -1,5 +1,5 @@
 import type { ErrorCode } from '../base/errors/error-codes.ts';
-import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
@@ -19,13 +19,29 @@ import { KUBERNETES_PREFIX } from '../mirror/audit/key-survey.ts';
 import { checkDestinationContents } from '../mirror/preflight/destination.ts';
 import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
+import { urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination } from './plan.ts';
 import { missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 /* Reads the facts that plan.ts decides from, through the client ports. */
 
-export function surveySource(context: Context): Promise<Cluster> {
-  return withClient('source', context, surveyCluster);
+export async function surveySource(context: Context): Promise<Cluster> {
+  const cluster = await withClient('source', context, surveyCluster);
+  return { ...cluster, answering: await findAnswering(context, cluster) };
+}
+
+/** The members' own URLs may be out of reach, or belong to another cluster on this host's network. */
+async function findAnswering(context: Context, cluster: Cluster): Promise<readonly string[]> {
+  const sourceEndpoints = urlsBehind(context.config.sourceEndpoints, cluster);
+  if (sourceEndpoints.length === 0) return [];
+  try {
+    const members = sourceCluster({ ...context, config: { ...context.config, sourceEndpoints } });
+    const answers = await members.survey(new AbortController().signal);
+    return answers.filter(each => each.clusterId === cluster.clusterId).map(each => each.endpoint);
+  } catch (error) {
+    context.logger.debug({ reason: errorText(error) }, "the members' own URLs do not answer");
+    return [];
+  }
 }
 
 export function surveyDestination(context: Context, source: Cluster): Promise<Destination> {

@@ -15,6 +15,8 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
+import { FaultLink } from '../kit/fault-link.ts';
+import { servicesUnder } from '../kit/main-file.ts';
 import { Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
@@ -45,7 +47,7 @@ async function setUp({ hasPki = false, destination = {} as Extra } = {}) {
     rmSync(dir, { recursive: true });
   });
   const start = (args: readonly string[], env = {}): Program =>
-    new Program(args, env, { launcher: ['env', '-C', dir] });
+    new Program(args, { ...servicesUnder(dir), ...env }, { launcher: ['env', '-C', dir] });
   const exec = async (args: readonly string[], env = {}) => {
     await using program = start(args, env);
     return { code: await program.exited(), output: program.stdout + program.stderr };
@@ -274,4 +276,16 @@ test('a peer port and swapped folders are named as the likely mistake', async ()
     `--dest-endpoints=${dest.endpoints}`,
   ];
   expect((await exec(['init', ...peer])).output).toContain('2380 is usually a peer port');
+});
+
+test("replaces a load balancer's address with the source's own", async () => {
+  const { source, dest, exec, written } = await setUp();
+  await using balancer = await FaultLink.start(source.endpoints[0]);
+  const { output } = await exec([
+    'init',
+    `--source-endpoints=${balancer.url}`,
+    `--dest-endpoints=${dest.endpoints}`,
+  ]);
+  expect(output).toContain(`own URLs replace ${balancer.url}`);
+  expect(written()['source-endpoints']).toEqual(source.endpoints);
 });

@@ -254,3 +254,15 @@ test('a proxy is given as the reason for a watch, or for mirror mode', () => {
   expect(reasonIn({ source: proxy })).toMatch(/^A watch .* the source is a proxy/);
   expect(reasonIn({ source: KUBERNETES, dest: proxy })).toMatch(/^Mirror .* is a proxy/);
 });
+
+test("the source's members replace an address in front of them only if most of them answer", () => {
+  const { members } = membersAt(5, 3);
+  const urls = members.flatMap(({ clientUrls }) => clientUrls);
+  const choiceWith = (count: number) =>
+    plan(factsOf({ source: { members, answering: urls.slice(0, count) } })).choices[1];
+  expect(choiceWith(2)?.settings).toEqual({ sourceEndpoints: urls });
+  expect(choiceWith(1)).toEqual({
+    settings: { sourceEndpoints: ['http://10.0.0.1:2379'] },
+    reason: expect.stringContaining('Warning: no member advertises'),
+  });
+});

@@ -1,0 +1,67 @@
+import type { Member } from '../base/model/changes.ts';
+import { LOOPBACK } from '../base/util/loopback.ts';
+import { hostsOf } from '../config/hosts.ts';
+import type { Side } from '../config/load.ts';
+import { isWildcard } from '../config/values.ts';
+import { urlOf } from '../etcd/client/endpoints.ts';
+import { hasUrl } from '../learner/membership/source-members.ts';
+
+/* Decides which client URLs the configuration lists for a cluster. It does no I/O. */
+
+export interface Reach {
+  /** The voting etcd servers. */
+  readonly members: readonly Pick<Member, 'peerUrls' | 'clientUrls'>[];
+  /** Those of `urlsBehind` at which the cluster has answered. */
+  readonly answering?: readonly string[];
+}
+
+/**
+ * The address that clients use moves to the standby at a failover. etcd-syncer could then neither
+ * watch the old source nor fail back, so the source is named by its members where that works.
+ */
+export function chooseEndpoints(
+  side: Side,
+  named: readonly string[],
+  { members, answering = [] }: Reach,
+): { readonly endpoints: readonly string[]; readonly note?: string } {
+  const unnamed = members.filter(member => !isNamed(member, named));
+  const usable = unnamed.map(({ clientUrls }) =>
+    clientUrls.filter(url => isUsableBeside(named, url)),
+  );
+  const others = usable.flatMap(urls => urls.find(url => answering.includes(url)) ?? urls[0] ?? []);
+  if (unnamed.length < members.length) {
+    const note = 'Its other members were added, in case one is down.';
+    return { endpoints: [...named, ...others], ...(others.length > 0 && { note }) };
+  }
+  if (side === 'dest') return { endpoints: named };
+  if (others.filter(url => answering.includes(url)).length > members.length / 2) {
+    const note = `Its members' own URLs replace ${named.join()}, which may lead to the standby after a failover.`;
+    return { endpoints: others, note };
+  }
+  const note = `Warning: no member advertises ${named.join()}. If you will switch that address to the standby, name one that stays with this cluster, or a failback will not work.`;
+  return { endpoints: named, note };
+}
+
+/** Returns the members' URLs that could replace the named ones; none if a member is named already. */
+export function urlsBehind(named: readonly string[], { members }: Reach): string[] {
+  if (members.some(member => isNamed(member, named))) return [];
+  return members.flatMap(({ clientUrls }) => clientUrls).filter(url => isUsableBeside(named, url));
+}
+
+function isNamed({ clientUrls }: Pick<Member, 'clientUrls'>, named: readonly string[]): boolean {
+  return clientUrls.some(url => hasUrl(named, url));
+}
+
+function isUsableBeside(named: readonly string[], url: string): boolean {
+  if (!URL.canParse(url) || isWildcard(url)) return false;
+  const hasSameScheme = named.every(each => isSecure(each) === isSecure(url));
+  return hasSameScheme && (!isLoopback(url) || named.every(isLoopback));
+}
+
+export function isSecure(url: string): boolean {
+  return urlOf(url).startsWith('https:');
+}
+
+export function isLoopback(url: string): boolean {
+  return hostsOf([url]).some(host => LOOPBACK.test(host));
+}
