@@ -10,6 +10,7 @@ import {
 } from '../config/required.ts';
 import { MirrorMode } from '../mirror/mirror-mode.ts';
 import { mirrorPreflight } from '../mirror/preflight/preflight.ts';
+import { inCurrentDirection } from '../pair/direction.ts';
 import type { SourcePreflightOptions } from '../preflight/options.ts';
 import { replicaPreflight } from '../replica/preflight.ts';
 import { ReplicaMode } from '../replica/replica-mode.ts';
@@ -41,7 +42,10 @@ const MODES: Readonly<Record<Config['mode'], ModeDefinition>> = {
       requireListenerCertificates(config);
     },
     validateFiles: (config, environment) => requireClientFiles('dest', config, environment),
-    preflight: options => mirrorPreflight(options, sourceOf(options.config)),
+    async *preflight(options) {
+      const config = await inCurrentDirection(options);
+      yield* mirrorPreflight({ ...options, config }, sourceOf(config));
+    },
     create: context => new MirrorMode(context, sourceOf(context.config)),
   },
   replica: {

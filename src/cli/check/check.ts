@@ -6,8 +6,13 @@ import { planRepair } from '../../mirror/check/repair-plan.ts';
 import type { CheckReport } from '../../mirror/check/report.ts';
 import { scopeOf } from '../../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../../mirror/check/snapshot-check.ts';
+import { openDestination } from '../../pair/destination.ts';
 import { openRunning } from '../../server/admin-client.ts';
+import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
+import { loadKeyConfig } from '../options/load-config.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { runnable } from '../terminal/runnable.ts';
 import { alignEqualRevisions } from './equal-revisions.ts';
 import {
   type CheckFlags,
@@ -22,12 +27,6 @@ import { checkJson, checkText, exitCodeOf, type RepairOutcome } from './report.t
 import { CheckResumeFile } from './resume-file.ts';
 import { type CommonCheckOptions, checkSource } from './run.ts';
 import { withSnapshot } from './snapshot.ts';
-import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
-import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
-import { openDestination } from '../destination.ts';
-import { loadKeyConfig } from '../options/load-config.ts';
-import { runnable } from '../terminal/runnable.ts';
-import { inCurrentDirection } from '../stored-direction.ts';
 
 /**
  * The most differences that --repair fixes in one run. Beyond that, a new bootstrap is the better
@@ -113,7 +112,7 @@ export function checkCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & CheckFlags) => {
-      const config = await inCurrentDirection(await loadKeyConfig(options));
+      const config = await loadKeyConfig(options);
       const { report, repair } = await check(config, options);
       process.stdout.write(
         options.json === true

@@ -24,20 +24,19 @@ import { readTimelines } from '../../history/restore/inherited-base.ts';
 import { unlessMissing } from '../../history/store/layout.ts';
 import { hashPasswords } from '../../learner/node/hash-passwords.ts';
 import { minLeaseTtlOf } from '../../learner/node/source-versions.ts';
-import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
-import { configOf } from '../options/command-options.ts';
 import {
   describeCluster,
   findCluster,
   isOriginOf,
   type LiveCluster,
   namesCluster,
-} from './cluster.ts';
-import { downloadCluster } from './download.ts';
-import { endpointsOf, type InputFlags } from './flags.ts';
+} from '../../pair/live-cluster.ts';
+import { currentConfigOf } from '../options/current-config.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import { ProgressBar } from '../terminal/progress-bar.ts';
 import { runnable } from '../terminal/runnable.ts';
-import { inCurrentDirection } from '../stored-direction.ts';
+import { downloadCluster } from './download.ts';
+import { endpointsOf, type InputFlags } from './flags.ts';
 
 /** A service that is in contact with the source extends its history every second. */
 const STALE_MS = 3_000;
@@ -87,7 +86,7 @@ export async function withHistory<T>(
   needs: Needs = {},
 ): Promise<T> {
   limitHeapGrowth();
-  const config = await inCurrentDirection(configOf(flags));
+  const config = await currentConfigOf(flags);
   const context = contextOf(config, stderrLogger(config));
   const endpoints = endpointsOf(flags);
   const isLive = needs.cluster || flags.fromCluster === true || endpoints !== undefined;

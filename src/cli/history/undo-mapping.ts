@@ -9,7 +9,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import type { UndoPlan } from '../../history/undo/plan.ts';
-import { isOriginOf, type LiveCluster, sideOf } from './cluster.ts';
+import { isOriginOf, type LiveCluster, sideOf } from '../../pair/live-cluster.ts';
 
 /** Returns a key's name in the cluster that `undo` writes to; undefined if it was not copied there. */
 export type Mapping = (key: ByteString) => ByteString | undefined;

@@ -7,10 +7,10 @@ import type { Intervals, Selection } from '../../history/selection.ts';
 import { ACTIONS, type Action, isWrite, type Overrides } from '../../history/undo/decide.ts';
 import type { UndoPlan } from '../../history/undo/plan.ts';
 import type { KeyAction } from '../../history/undo/undo.ts';
-import { describeCluster, type LiveCluster, sideOf } from './cluster.ts';
+import { describeCluster, type LiveCluster, sideOf } from '../../pair/live-cluster.ts';
+import { quoteReadable, readableJson } from '../terminal/readable.ts';
 import { describeUncertainty } from './input.ts';
 import { keyFields } from './report.ts';
-import { quoteReadable, readableJson } from '../terminal/readable.ts';
 
 export interface UndoReport {
   readonly cluster: LiveCluster;

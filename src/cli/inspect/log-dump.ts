@@ -6,8 +6,8 @@ import { describeEntry } from '../../etcd/wire/describe.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { lockDirectory } from '../../storage/log/lock.ts';
 import { SegmentedLog } from '../../storage/log/segmented-log.ts';
-import { addOptions, configOf, parseCount } from '../options/command-options.ts';
-import { inCurrentDirection } from '../stored-direction.ts';
+import { addOptions, parseCount } from '../options/command-options.ts';
+import { currentConfigOf } from '../options/current-config.ts';
 
 const READ_BYTES = 1024 * 1024;
 
@@ -31,12 +31,11 @@ export function logDumpCommand(parent: Command): void {
         await dumpWal(options.fromWal, options.from, options.to, options.json === true);
         return;
       }
-      const config = configOf(options);
-      const { dataDir } = await inCurrentDirection(config);
+      const { dataDir } = await currentConfigOf(options);
       const clusterId = await dataDir.clusterId();
       if (clusterId === undefined)
         throw new SyncerError('DATA_DIR', `${dataDir} contains no log: check --data-dir`);
-      await using _ = await lockDirectory(config.dataDir.path);
+      await using _ = await lockDirectory(dataDir.root.path);
       const localLog = await SegmentedLog.open({ dir: dataDir.log, clusterId });
       await dump(localLog, options.from, options.to, options.json === true);
       await localLog.close();

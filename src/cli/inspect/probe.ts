@@ -10,12 +10,11 @@ import { requireClientPorts } from '../../config/required.ts';
 import { parseDuration } from '../../config/values.ts';
 import { type ProbeReport, runProbe } from '../../mirror/check/probe.ts';
 import { ProbedEtcd, type ProbedSource } from '../../mirror/check/probed-source.ts';
+import { openDestination } from '../../pair/destination.ts';
 import { openEnsembleAccess } from '../../sources/zookeeper/check/ensemble-access.ts';
 import { ProbedEnsemble } from '../../sources/zookeeper/check/probed-ensemble.ts';
-import { openDestination } from '../destination.ts';
 import { addOptions } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
-import { inCurrentDirection } from '../stored-direction.ts';
 import { printResult, stderrLogger } from '../terminal/command-io.ts';
 
 const PROBE_PREFIX = '__etcd_syncer_probe__/';
@@ -71,7 +70,7 @@ export function probeCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ProbeFlags) => {
-      const config = await inCurrentDirection(await loadKeyConfig(options));
+      const config = await loadKeyConfig(options);
       const report = await probe(config, options);
       printResult(options, probeJson(report), () => probeText(report));
       if (report.visible < report.sent) process.exitCode = EXIT_MISSING;

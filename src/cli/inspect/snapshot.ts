@@ -7,10 +7,10 @@ import { exportSnapshot } from '../../storage/snapshot/export.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { survey } from '../../storage/snapshot/survey.ts';
+import { acceptOptions, addOptions } from '../options/command-options.ts';
+import { currentConfigOf } from '../options/current-config.ts';
 import { printResult } from '../terminal/command-io.ts';
-import { acceptOptions, addOptions, configOf } from '../options/command-options.ts';
 import { formatReport, snapshotReport } from './snapshot-report.ts';
-import { inCurrentDirection } from '../stored-direction.ts';
 
 const MAX_PREFIX_DEPTH = 16;
 const EXPORT_HINT =
@@ -82,7 +82,7 @@ function addExport(snapshot: Command): void {
  */
 async function fileToExport(flags: ExportFlags): Promise<string> {
   if (flags.snapshot === undefined)
-    return await newestReceived((await inCurrentDirection(configOf(flags))).dataDir);
+    return await newestReceived((await currentConfigOf(flags)).dataDir);
   if (flags.dataDir === undefined) return flags.snapshot;
   throw new SyncerError('CONFIG_INVALID', '--snapshot cannot be combined with --data-dir');
 }

@@ -12,8 +12,8 @@ import { compareRevisions, firstRevision, readRevisions } from '../../mirror/gua
 import { learnerRecordKey } from '../../mirror/ha/leader-key.ts';
 import { withoutDestination } from '../../mirror/ha/learner-record.ts';
 import { refusePromoted } from '../../mirror/writer/validate-checkpoint.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
-import { inMirrorDirection } from '../stored-direction.ts';
+import { addOptions } from '../options/command-options.ts';
+import { currentConfigOf } from '../options/current-config.ts';
 import { printResult, stderrLogger } from '../terminal/command-io.ts';
 import { restoreCommands, type StandbyMember } from '../terminal/shell-commands.ts';
 
@@ -49,7 +49,7 @@ export function liftCommand(parent: Command): void {
     .option('--json', 'print the commands as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown>) => {
-      const config = await inMirrorDirection(configOf(options));
+      const config = await currentConfigOf(options);
       if (config.mode === 'replica') {
         const text =
           "lift needs --mode=mirror: in replica mode the standby already has the source's revisions";

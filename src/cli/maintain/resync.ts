@@ -1,11 +1,10 @@
 import type { Command } from 'commander';
 import { requireEndpoints } from '../../config/required.ts';
 import { type ResyncReport, resync } from '../../mirror/resync/resync.ts';
-import { printResult, stderrLogger } from '../terminal/command-io.ts';
 import { addOptions } from '../options/command-options.ts';
 import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
 import { sourceOf } from '../sources.ts';
-import { inMirrorDirection } from '../stored-direction.ts';
+import { printResult, stderrLogger } from '../terminal/command-io.ts';
 
 /*
  * The `resync` command, for a source that was restored from a backup or rebuilt. It only rewrites
@@ -41,7 +40,7 @@ export function resyncCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & ResyncFlags) => {
-      const config = await inMirrorDirection(await loadKeyConfig(options));
+      const config = await loadKeyConfig(options);
       requireMirror('resync', config);
       requireEndpoints('dest', config);
       const dryRun = options.dryRun === true;

@@ -1,16 +1,16 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
-import { stderrLogger } from '../terminal/command-io.ts';
-import { configOf } from './command-options.ts';
 import { sourceOf } from '../sources.ts';
+import { stderrLogger } from '../terminal/command-io.ts';
+import { currentConfigOf } from './current-config.ts';
 
 /**
- * Loads the configuration for a command that must know which keys are replicated. With
+ * Like `currentConfigOf`, for a command that must know which keys are replicated. With
  * --prefix=auto, this connects to the source.
  */
 export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {
-  return await completeConfig(configOf(options));
+  return await completeConfig(await currentConfigOf(options));
 }
 
 /** Resolves the values that depend on the source, such as --prefix=auto. May connect to the source. */

@@ -3,7 +3,6 @@ import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { openStandbyClient } from '../../replica/membership/standby-client.ts';
-import { inCurrentDirection } from '../stored-direction.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 
 /** `promote --confirm-primary`, which needs only the cluster that it names. */
@@ -12,7 +11,7 @@ export async function confirm(
   primary: bigint,
   flags: { readonly clusterId?: bigint; readonly json?: boolean },
 ): Promise<void> {
-  const context = contextOf(await inCurrentDirection(config), stderrLogger(config));
+  const context = contextOf(config, stderrLogger(config));
   using access = new PairAccess(context, config.mode === 'replica' ? openStandbyClient : undefined);
   const signal = interruptSignal('the command was interrupted');
   const { epoch } = await confirmPrimary(

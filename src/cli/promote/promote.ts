@@ -22,16 +22,17 @@ import {
   type PromotionRequest,
   type PromotionStatus,
 } from '../../server/promotion/types.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { addOptions, configOf, parseClusterId, parseCount } from '../options/command-options.ts';
+import { currentConfigOf } from '../options/current-config.ts';
 import { follow, type Polling } from '../service/follow.ts';
+import { isMirror, readService } from '../service/running-service.ts';
+import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
+import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { FENCE_TIMEOUT_SECONDS, fenceAndPromote, type PromotionMethod } from './fence.ts';
+import { PromotionPrinter } from './promotion-printer.ts';
 import { rehearse } from './rehearsal.ts';
 import { promotionText, standbyOnlyText, statusToReport } from './report.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
-import { PromotionPrinter } from './promotion-printer.ts';
-import { isMirror, readService } from '../service/running-service.ts';
-import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 
 /*
  * The `promote` command, which ends replication and opens the destination to clients.
@@ -203,7 +204,7 @@ export function promoteCommand(parent: Command): void {
       if (options.confirmPrimary !== undefined) {
         const { confirm } = await import('./confirm-primary.ts');
         return await confirm(
-          withReadableLog(configOf(options), options),
+          withReadableLog(await currentConfigOf(options), options),
           options.confirmPrimary,
           options,
         );
@@ -243,7 +244,9 @@ function validateFlags(flags: PromoteFlags): void {
 async function undo(flags: Record<string, unknown> & PromoteFlags): Promise<boolean> {
   if (!(await isMirror(flags))) return await (await import('./undo-replica.ts')).undoReplica(flags);
   const { undoMirror } = await import('./undo-mirror.ts');
-  return await undoMirror(withReadableLog(configOf(flags), flags), flags, () => readService(flags));
+  return await undoMirror(withReadableLog(await currentConfigOf(flags), flags), flags, () =>
+    readService(flags),
+  );
 }
 
 async function promote(
@@ -264,8 +267,10 @@ async function promote(
       : fenceAndPromote(method, requestOf(flags), fence);
   // The methods that work in this process are imported on demand, since they are slow to load.
   if (flags.standbyOnly) {
-    const { fromStandby, findStandby } = await import('./standby-only.ts');
-    const current = contextOf(await findStandby(context, flags), logger);
+    const { fromStandby } = await import('./standby-only.ts');
+    const { findStandby } = await import('../../pair/find-standby.ts');
+    const isNamed = (flags.standbyPeers ?? flags.destEndpoints) !== undefined;
+    const current = contextOf(await findStandby(context, isNamed), logger);
     return { status: await run(fromStandby(current, flags, signal)) };
   }
   using running = await openTarget(config, given, logger);

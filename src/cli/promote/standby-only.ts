@@ -1,18 +1,14 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
-import { type Context, contextOf } from '../../config/context.ts';
-import type { Config } from '../../config/options.ts';
+import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
-import { towardsStandby } from '../../mirror/promote/standby-only/find-standby.ts';
 import { StandbyOnlyPromotion } from '../../mirror/promote/standby-only/promotion.ts';
-import { towardsReplicaStandby } from '../../replica/recovery/find-standby.ts';
 import { ReplicaStandbyPromotion } from '../../replica/recovery/standby-promotion.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import type { PromotionMethod } from './fence.ts';
-import { statusToReport } from './report.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
-import { inCurrentDirection } from '../stored-direction.ts';
+import { statusToReport } from './report.ts';
 
 const PRINT_MS = 50;
 
@@ -27,16 +23,6 @@ export interface StandbyOnlyFlags {
   readonly acceptIncomplete?: boolean;
   readonly standbyPeers?: unknown;
   readonly destEndpoints?: unknown;
-}
-
-/** Returns the options with the standby as the destination, also if the roles are reversed. */
-export async function findStandby(context: Context, flags: StandbyOnlyFlags): Promise<Config> {
-  const { config, logger } = context;
-  if (config.mode === 'mirror')
-    return await towardsStandby(contextOf(await inCurrentDirection(config), logger));
-  // After an interrupted switchover, the operator may have to name either cluster.
-  const isNamed = (flags.standbyPeers ?? flags.destEndpoints) !== undefined;
-  return isNamed ? config : await towardsReplicaStandby(context);
 }
 
 /** `promote --standby-only`, which runs in this process and uses only the standby. */

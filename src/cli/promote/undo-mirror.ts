@@ -9,7 +9,6 @@ import { planUndo } from '../../mirror/rehearsal/plan.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { sourceOf } from '../sources.ts';
-import { inCurrentDirection } from '../stored-direction.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
 
@@ -20,7 +19,7 @@ export async function undoMirror(
   readService: ReadService,
 ): Promise<boolean> {
   requireEndpoints('dest', given);
-  const config = await completeConfig(await inCurrentDirection(given));
+  const config = await completeConfig(given);
   const context = contextOf(config, stderrLogger(config));
   const signal = interruptSignal('the command was interrupted: repeat it to continue');
   const service = await readService();

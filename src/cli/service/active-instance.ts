@@ -3,8 +3,8 @@ import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { AdminRequest, RunningSyncer } from '../../server/admin-client.ts';
 import { FORWARD_PATH, type Forwarded } from '../../server/forward/forwarder.ts';
-import { hasOutcome } from '../../server/status/text/failback-text.ts';
 import type { Status } from '../../server/status/status.ts';
+import { hasOutcome } from '../../server/status/text/failback-text.ts';
 import { fetchStatus } from '../inspect/status.ts';
 
 /** How long a command waits for a takeover to replace an active instance that has failed. */
@@ -28,6 +28,11 @@ export class ActiveInstance implements RunningSyncer {
 
   get url(): string {
     return this.#to ?? this.#contacted.url;
+  }
+
+  /** True if the contacted instance has responded on the data directory's admin socket. */
+  get usesSocket(): boolean {
+    return this.#contacted.url.startsWith('unix:');
   }
 
   get isForwarded(): boolean {

@@ -1,8 +1,10 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { contextOf } from '../../config/context.ts';
+import { verifyService } from '../../pair/verify-service.ts';
 import type { Status } from '../../server/status/status.ts';
-import { stderrLogger } from '../terminal/command-io.ts';
-import { configOf } from '../options/command-options.ts';
 import { fetchStatus } from '../inspect/status.ts';
+import { configOf } from '../options/command-options.ts';
+import { stderrLogger } from '../terminal/command-io.ts';
 import { givenOptions, openTarget } from './target.ts';
 
 /* For commands that work through the service in replica mode, and by themselves in mirror mode. */
@@ -21,9 +23,13 @@ export async function readService(flags: Record<string, unknown>): Promise<Statu
   const config = configOf(flags);
   const logger = stderrLogger(config);
   try {
-    using running = await openTarget(config, givenOptions(flags), logger);
+    const given = givenOptions(flags);
+    using running = await openTarget(config, given, logger);
     // While the direction changes, no instance is active.
-    return await running.readActiveStatus().catch(() => fetchStatus(running));
+    const status = await running.readActiveStatus().catch(() => fetchStatus(running));
+    // Another pair's service may have taken the port.
+    if (!running.usesSocket) await verifyService(contextOf(config, logger), given, running, status);
+    return status;
   } catch (error) {
     logger.debug({ reason: errorText(error) }, 'no running etcd-syncer has reported its status');
     return undefined;

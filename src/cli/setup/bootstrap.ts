@@ -10,15 +10,14 @@ import { Bootstrap, type BootstrapReport } from '../../mirror/bootstrap/bootstra
 import { MirrorMode } from '../../mirror/mirror-mode.ts';
 import { Server } from '../../server/server.ts';
 import { requireCreatable } from '../../storage/snapshot/new-file.ts';
-import { printResult, stderrLogger, stopOnSignal } from '../terminal/command-io.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
-import { logPreflight } from './log-preflight.ts';
-import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
+import { sourceOf } from '../sources.ts';
+import { printResult, stderrLogger, stopOnSignal } from '../terminal/command-io.ts';
 import { ProgressBar } from '../terminal/progress-bar.ts';
 import { parseMembers } from '../terminal/shell-commands.ts';
-import { sourceOf } from '../sources.ts';
-import { inMirrorDirection } from '../stored-direction.ts';
+import { logPreflight } from './log-preflight.ts';
+import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
 
 /*
  * The `bootstrap` command, which makes the initial copy ("seeds" the destination) in mirror mode
@@ -94,7 +93,7 @@ export function bootstrapCommand(parent: Command): void {
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & BootstrapFlags) => {
       limitHeapGrowth();
-      const config = await inMirrorDirection(await loadKeyConfig(options));
+      const config = await loadKeyConfig(options);
       requireMirror('bootstrap', config);
       validateFlags(options);
       if (options.standbyOut === undefined) requireEndpoints('dest', config);

@@ -2,7 +2,6 @@ import { toSyncerError } from '../../base/errors/errors.ts';
 import { createLogger } from '../../base/logger.ts';
 import type { Context } from '../../config/context.ts';
 import { modeOf } from '../modes.ts';
-import { inMirrorDirection } from '../stored-direction.ts';
 
 /**
  * Runs the preflight checks in the background while `run` starts, and logs their findings. They
@@ -17,7 +16,7 @@ export async function logPreflight(
   const silent = createLogger({ level: 'silent', format: 'json' });
   try {
     const options = {
-      config: await inMirrorDirection(config),
+      config,
       environment,
       logger: silent,
       signal,

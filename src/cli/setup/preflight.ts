@@ -5,12 +5,11 @@ import { formatCountOf } from '../../base/util/units.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
 import type { Config } from '../../config/options.ts';
 import { configWarnings } from '../../config/warnings.ts';
-import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
-import { modeOf } from '../modes.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import { runnable } from '../terminal/runnable.ts';
-import { inMirrorDirection } from '../stored-direction.ts';
 
 const EXIT_FAILED = 3;
 const LABEL = {
@@ -55,7 +54,7 @@ export function preflightCommand(parent: Command): void {
     .action(async (options: Record<string, unknown>) => {
       const loaded = settingsOf(options);
       refuseUnsafeOptions(loaded);
-      const config = await inMirrorDirection(await completeConfig(loaded.config));
+      const config = await completeConfig(loaded.config);
       const mode = modeOf(config);
       mode.validateOptions(config);
       await mode.validateFiles(config, process.env);

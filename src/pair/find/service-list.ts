@@ -56,7 +56,7 @@ export function listServices(environment: NodeJS.ProcessEnv): readonly string[] 
   return [...new Set(dirs)].filter(hasAdminSocket).sort();
 }
 
-export function hasAdminSocket(dataDir: string): boolean {
+function hasAdminSocket(dataDir: string): boolean {
   return existsSync(new DataDir(dataDir).adminSocket);
 }
 

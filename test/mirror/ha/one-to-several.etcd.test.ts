@@ -39,15 +39,15 @@ test('keeps the learner when --ha is turned on and off, and names it to another 
 test('`leave` removes the learner that another instance added, once that one has stopped', async () => {
   await using instances = await HaPair.start({ source: programs, destination: programs });
   const [first, second] = [instances.at(0), instances.at(1)];
-  const leave = async () => {
+  const leave = async (code = 0) => {
     await using program = new Program([
       'leave',
       `--source-endpoints=${instances.source.endpoints}`,
       `--dest-endpoints=${instances.destination.endpoints}`,
       `--data-dir=${first.dataDir}`,
     ]);
-    expect(await program.exited(), program.stderr).toBe(0);
-    return program.stdout;
+    expect(await program.exited(), program.stderr).toBe(code);
+    return program.stdout + program.stderr;
   };
   first.start();
   await first.caughtUp();
@@ -57,7 +57,7 @@ test('`leave` removes the learner that another instance added, once that one has
   await second.caughtUp();
   const [learner] = await instances.learners();
 
-  expect(await leave()).toContain(`Learner ${learner?.id} remains`);
+  expect(await leave(3)).toContain('the learner remains');
   expect(await instances.learners()).toEqual([learner]);
   await second.kill('SIGTERM');
   expect(await leave()).toContain(`Removed learner ${learner?.id}`);

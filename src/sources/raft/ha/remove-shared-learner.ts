@@ -32,3 +32,13 @@ export async function removeSharedLearner(
   await removeLearner(context, { clusterId, memberId });
   return { memberId };
 }
+
+/** Returns the name of the mirror's active instance, if the destination records one. */
+export async function findActiveInstance(context: Context): Promise<string | undefined> {
+  const { dataDir, checkpointPrefix } = context.config;
+  const clusterId = await dataDir.clusterId();
+  if (clusterId === undefined) return undefined;
+  using destination = await destinationCluster(context).connect();
+  const key = leaderKey(utf8ToByteString(checkpointPrefix), clusterId);
+  return (await readLeader(destination, key))?.name;
+}

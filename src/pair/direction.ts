@@ -1,8 +1,8 @@
 import { SyncerError, systemCode } from '../base/errors/errors.ts';
+import type { Context } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import { canReverse, isStoredReversed, reverseConfig } from '../mirror/failback/reverse-options.ts';
 import { withStoredDirection } from '../replica/records/direction.ts';
-import { stderrLogger } from './terminal/command-io.ts';
 
 /** These codes mean that the data directory is not this user's, or not on this host. */
 const NO_ACCESS = new Set(['EACCES', 'EPERM', 'ENOTDIR']);
@@ -12,7 +12,10 @@ const NO_ACCESS = new Set(['EACCES', 'EPERM', 'ENOTDIR']);
  * A user who may not read the data directory gets the configured direction. Throws DATA_DIR if the
  * switchover record is corrupt.
  */
-export async function inCurrentDirection(config: Config): Promise<Config> {
+export async function inCurrentDirection({
+  config,
+  logger,
+}: Pick<Context, 'config' | 'logger'>): Promise<Config> {
   try {
     if (config.mode === 'replica' || !canReverse(config)) return await withStoredDirection(config);
     const isReversed = isStoredReversed(config, await config.dataDir.direction.read());
@@ -22,13 +25,8 @@ export async function inCurrentDirection(config: Config): Promise<Config> {
       throw error;
     if (config.mode === 'replica') {
       const text = `${error.message}; assuming that no switchover has swapped the clusters' roles`;
-      stderrLogger(config).warn({ code: error.code }, text);
+      logger.warn({ code: error.code }, text);
     }
     return config;
   }
-}
-
-/** For a command that must get replica mode's options as they were given. */
-export async function inMirrorDirection(config: Config): Promise<Config> {
-  return config.mode === 'mirror' ? await inCurrentDirection(config) : config;
 }

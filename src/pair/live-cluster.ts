@@ -1,24 +1,24 @@
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { filterHash } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
-import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
-import { clientFilesOf } from '../../clusters/client-files.ts';
-import { sourceCluster } from '../../clusters/cluster.ts';
-import type { Context } from '../../config/context.ts';
-import { keyFilterOf } from '../../config/key-filter.ts';
-import type { Config } from '../../config/options.ts';
-import { urlOf } from '../../etcd/client/endpoints.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toId } from '../../etcd/client/int64.ts';
-import type { Timeline } from '../../history/replay/timeline.ts';
-import { reverseConfig } from '../../mirror/failback/reverse-options.ts';
-import { unlessDenied } from '../../old-source/probe.ts';
-import { maySendSourceLogin } from '../../replica/membership/locate-standby.ts';
-import { isMarkedPromoted } from '../../replica/records/end-markers.ts';
-import { decodePromotionKey, promotionKeyOf } from '../../replica/records/promotion-key.ts';
-import { switchoverFile } from '../../replica/records/switchover-record.ts';
-import { isRehearsing } from '../../replica/records/undo-record.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { filterHash } from '../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
+import { isActive, readClusterCheckpoints } from '../checkpoint/upstream.ts';
+import { clientFilesOf } from '../clusters/client-files.ts';
+import { sourceCluster } from '../clusters/cluster.ts';
+import type { Context } from '../config/context.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
+import type { Config } from '../config/options.ts';
+import { urlOf } from '../etcd/client/endpoints.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../etcd/client/grpc-errors.ts';
+import { toId } from '../etcd/client/int64.ts';
+import type { Timeline } from '../history/replay/timeline.ts';
+import { reverseConfig } from '../mirror/failback/reverse-options.ts';
+import { unlessDenied } from '../old-source/probe.ts';
+import { maySendSourceLogin } from '../replica/membership/locate-standby.ts';
+import { isMarkedPromoted } from '../replica/records/end-markers.ts';
+import { decodePromotionKey, promotionKeyOf } from '../replica/records/promotion-key.ts';
+import { switchoverFile } from '../replica/records/switchover-record.ts';
+import { isRehearsing } from '../replica/records/undo-record.ts';
 
 /* Finds the live cluster that `history`, `undo` and `restore` read or write. */
 

@@ -1,0 +1,13 @@
+import type { Config } from '../../config/options.ts';
+import { inCurrentDirection } from '../../pair/direction.ts';
+import { stderrLogger } from '../terminal/command-io.ts';
+import { configOf } from './command-options.ts';
+
+/**
+ * Loads the configuration of a command that uses the clusters or the data directory. Its source is
+ * the cluster that is read now, also if a switchover or a failback has reversed the pair.
+ */
+export async function currentConfigOf(flags: Record<string, unknown>): Promise<Config> {
+  const config = configOf(flags);
+  return await inCurrentDirection({ config, logger: stderrLogger(config) });
+}
