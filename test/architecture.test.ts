@@ -173,6 +173,34 @@ test('every etcd client comes from src/clusters', () => {
   expect(builders.filter(file => !/^(clusters|etcd\/client)\//.test(file))).toEqual([]);
 });
 
+test('commands get their options in the current direction', () => {
+  const exceptions = {
+    loadOptions: ['options/command-options', 'options/current-config'],
+    callTheService: [
+      'service/running-service',
+      'service/target',
+      'inspect/status',
+      'maintain/log-level',
+      'promote/undo-replica',
+      'switchover/switchover',
+    ],
+    haveNoDirection: ['maintain/auth', 'maintain/release', 'maintain/reset', 'setup/config'],
+    leaveItToTheMode: [
+      'failback/failback',
+      'maintain/leave',
+      'promote/promote',
+      'setup/adopt',
+      'setup/preflight',
+      'setup/run',
+    ],
+  };
+  const allowed = Object.values(exceptions)
+    .flat()
+    .map(name => `cli/${name}.ts`);
+  const asConfigured = files.filter(file => /\b(configOf|settingsOf)\(/.test(textOf(file)));
+  expect(asConfigured.sort()).toEqual(allowed.sort());
+});
+
 test('there are no barrel files', () => {
   expect(
     files.filter(file => /^export \*/m.test(textOf(file)) || file.endsWith('/index.ts')),

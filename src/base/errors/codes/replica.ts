@@ -217,12 +217,12 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   RELEASE_REFUSED: {
-    what: 'etcd-syncer refused `release` or `leave --release-standby`, because the cluster could become a second primary.',
+    what: 'etcd-syncer refused `release` or `leave`, because a cluster could become a second primary, or replication would continue.',
     why: 'The switchover has passed its point of no return, the other cluster has been promoted, or an etcd-syncer is still working on this one.',
     action:
-      'Do what the message says. If this cluster has become the standby, move the clients to the other one. Only if that is lost for good, fence it and run `etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=URL` against this one.',
+      'Do what the message says. If `release` finds that this cluster has become the standby, move the clients to the other one. Only if that is lost for good, fence it and run `etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=URL` against this one.',
     effect: 'stops',
-    appliesTo: ['replica'],
+    appliesTo: ['raft', 'replica'],
   },
   SWITCHOVER_FAILED: {
     what: 'A switchover was rolled back. Both clusters have their previous roles, and no write was lost.',
