@@ -2,6 +2,7 @@ import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
 import { mostSettled } from '../base/util/most-settled.ts';
+import { withoutForeign } from './foreign-peers.ts';
 import { parseMembers } from './parse-members.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { formatId, peerErrorCode, peerUrl } from './peer-http.ts';
@@ -31,6 +32,14 @@ export async function fetchMembers(http: PeerHttp, url: string): Promise<Cluster
   return { clusterId: BigInt(`0x${clusterId}`), members };
 }
 
+/** Asks each peer, and adds its URL to its view. */
+export function askPeers(
+  http: PeerHttp,
+  urls: readonly string[],
+): Promise<ClusterView & { readonly url: string }>[] {
+  return urls.map(async url => ({ url, ...(await fetchMembers(http, url)) }));
+}
+
 /** True for a member that was restarted after it had joined, but before it received any entry. */
 export async function listsNoMembers(http: PeerHttp, url: string): Promise<boolean> {
   const { status, body } = await http.get(peerUrl(url, '/members'));
@@ -40,7 +49,7 @@ export async function listsNoMembers(http: PeerHttp, url: string): Promise<boole
 /**
  * Queries all the given peers, since a lagging one may not know about the learner yet. Returns the
  * views of those that responded, all from one cluster. Throws SOURCE_UNREACHABLE with each peer's
- * error if none responds, and SOURCE_CLUSTER_MISMATCH if they belong to different clusters.
+ * error if none responds, and SOURCE_CLUSTER_MISMATCH if it cannot tell which cluster is meant.
  *
  * @param stragglerMs how long to wait for the rest once most have responded; by default, until
  *   their requests time out
@@ -49,12 +58,14 @@ export async function discover(
   http: PeerHttp,
   urls: readonly string[],
   stragglerMs?: number,
+  knownId?: bigint,
 ): Promise<ClusterView[]> {
-  const requests = urls.map(url => fetchMembers(http, url));
+  const requests = askPeers(http, urls);
   const results = await (stragglerMs === undefined
     ? Promise.allSettled(requests)
     : mostSettled(requests, stragglerMs));
-  const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
+  const answers = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
+  const views = withoutForeign(answers, knownId);
   const clusters = new Set(views.map(view => formatId(view.clusterId)));
   if (clusters.size > 1) {
     const text = `the peers belong to different clusters: ${[...clusters].join(', ')}`;

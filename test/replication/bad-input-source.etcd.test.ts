@@ -378,6 +378,6 @@ test("another cluster's URL is not shown as the primary, though it is listed fir
   expect(member_lists?.source.endpoints).toEqual(source.endpoints);
   expect(other.endpoints[0]).not.toContain(overview?.primary.text);
   await using failback = new Program(['failback', '--dry-run', `--data-dir=${syncer.dataDir}`]);
-  expect(await failback.exited()).toBe(2);
-  expect(failback.stderr).toContain(`remove ${other.endpoints} from --source-endpoints`);
+  expect(await failback.exited()).toBe(3);
+  expect(failback.stderr).toMatch(/SOURCE_UNREACHABLE.*the unrelated cluster/);
 });

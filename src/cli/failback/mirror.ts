@@ -13,8 +13,11 @@ import {
 } from '../../mirror/failback/failback.ts';
 import { type Pair, withPair } from '../../mirror/failback/pair.ts';
 import { writeReverseFiles } from '../../mirror/failback/reverse-files.ts';
+import { completeConfig } from '../options/load-config.ts';
+import { sourceOf } from '../sources.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { runnable } from '../terminal/runnable.ts';
 import { followReversal, type ReadService } from './mirror-follow.ts';
 import { LAST_STEPS, nextSteps } from './next-steps.ts';
 import {
@@ -23,9 +26,6 @@ import {
   mirrorEndText,
   mirrorPlanText,
 } from './report.ts';
-import { completeConfig } from '../options/load-config.ts';
-import { runnable } from '../terminal/runnable.ts';
-import { sourceOf } from '../sources.ts';
 
 export interface FailbackFlags {
   readonly dryRun?: boolean;
@@ -69,9 +69,6 @@ async function carryOut(
   const signal = interruptSignal('the command was interrupted: repeat it to continue the failback');
   const { commonRevision } = flags;
   const service = await readService();
-  // This command has its own connections, and could take the third cluster for one of the pair.
-  if (service?.config_error !== undefined)
-    throw new SyncerError('CONFIG_INVALID', `${service.config_error}, and restart etcd-syncer`);
   const plan = await planFailback(pair, { preflight, commonRevision, signal });
   signal.throwIfAborted();
   const output = flags.json === true ? process.stderr : process.stdout;

@@ -71,7 +71,7 @@ export async function findLearner(options: FindLearnerOptions): Promise<LearnerM
   const peers = await orAborted(peersOf(options), signal);
   const stragglerMs = options.isReplacement ? STRAGGLER_MS : undefined;
   const readViews = (): Promise<ClusterView[]> =>
-    orAborted(discover(http, peers, stragglerMs), signal);
+    orAborted(discover(http, peers, stragglerMs, options.clusterId), signal);
   const found = membershipIn(options, await dropStaleViews(options, await readViews()));
   if (found !== undefined) return found;
   await untilMembersAreCurrent(options);

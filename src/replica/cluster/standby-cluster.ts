@@ -4,6 +4,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
+import { withoutForeign } from '../../transport/foreign-peers.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished } from './attributes.ts';
 import { hasRemoved, withoutOutdated } from './removals.ts';
@@ -88,7 +89,8 @@ export async function discoverStandby(
     peers.map(async url => ({ url, ...(await fetchStandbyMembers(http, url)) })),
     STRAGGLER_MS,
   );
-  const views = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
+  const answers = results.flatMap(result => (result.status === 'fulfilled' ? [result.value] : []));
+  const views = withoutForeign(answers, knownId);
   const current = await withoutOutdated(views, ({ url, clusterId }, memberId) =>
     hasRemoved(http, url, { clusterId, memberId }),
   );

@@ -5,7 +5,8 @@ import { mostSettled } from '../../base/util/most-settled.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
-import { fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
+import { askPeers, STRAGGLER_MS } from '../../transport/discovery.ts';
+import { withoutForeign } from '../../transport/foreign-peers.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { withoutOutdated } from '../cluster/removals.ts';
@@ -38,15 +39,14 @@ export async function surveyCluster(
   logger: Logger,
   earlier?: Voters,
 ): Promise<Survey> {
-  const given = await settle(urls.map(url => fetchMembers(http, url)));
-  const [first] = byAgreement(given.values);
-  if (first === undefined) throw given.errors[0];
-  if (given.values.some(({ clusterId }) => clusterId !== first.clusterId))
+  const asked = await settle(askPeers(http, urls));
+  const given = withoutForeign(asked.values);
+  const [first] = byAgreement(given);
+  if (first === undefined) throw asked.errors[0];
+  if (given.some(({ clusterId }) => clusterId !== first.clusterId))
     throw new SyncerError('CONFIG_INVALID', `${urls.join(', ')} belong to different clusters`);
 
-  if (
-    !given.values.some(({ members }) => members.some(each => hasPublished(each) || isVirtual(each)))
-  )
+  if (!given.some(({ members }) => members.some(each => hasPublished(each) || isVirtual(each))))
     throw new SyncerError(
       'STANDBY_MEMBERS',
       `${urls.join(', ')} has never had a leader, and so has no data: if other members were seeded, pass their URLs`,
@@ -54,7 +54,7 @@ export async function surveyCluster(
 
   const ports = new PeerPorts(http, first.clusterId, logger);
   const { real } = votersIn(
-    [first, ...given.values].map(({ members }) => members),
+    [first, ...given].map(({ members }) => members),
     earlier,
   );
   const { values: views, errors } = await settle(

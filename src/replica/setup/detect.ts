@@ -4,7 +4,8 @@ import { required } from '../../base/util/required.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
-import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
+import { askPeers, type ClusterView } from '../../transport/discovery.ts';
+import { withoutForeign } from '../../transport/foreign-peers.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { adoptionMembers, belongsTo, reservationIn } from '../cluster/adoption-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
@@ -33,8 +34,8 @@ export type Stage =
 /** Throws STANDBY_UNREACHABLE, or ADOPTION_WAITING while another process is adopting it. */
 export async function detectStage({ config, logger }: Context, http: PeerHttp): Promise<Stage> {
   const { standbyPeers } = config;
-  const { values, errors } = await settle(standbyPeers.map(url => fetchMembers(http, url)));
-  const views = byAgreement(await withoutReleased(values, http, logger));
+  const { values, errors } = await settle(askPeers(http, standbyPeers));
+  const views = byAgreement(await withoutReleased(withoutForeign(values), http, logger));
   const [view] = views;
   if (view === undefined) {
     const text = `no standby member is reachable: ${errors.map(errorText).join('; ')}`;
