@@ -221,6 +221,7 @@ export const REPLICA_ERRORS = {
     why: 'The switchover has passed its point of no return, the other cluster has been promoted, or an etcd-syncer is still working on this one.',
     action:
       'Do what the message says. If `release` finds that this cluster has become the standby, move the clients to the other one. Only if that is lost for good, fence it and run `etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=URL` against this one.',
+    actionIn: { raft: 'Stop every instance, and repeat `etcd-syncer leave`.' },
     effect: 'stops',
     appliesTo: ['raft', 'replica'],
   },
