@@ -49,6 +49,7 @@ export function oldSourceOfMirror(
         promotionId: checkpoint.promoted.atMs,
         commonRevision: checkpoint.revision,
         openRevision: checkpoint.promoted.openRevision,
+        openMs: checkpoint.promoted.openMs,
         isCurrent,
         isStandby: client => hasReverseCheckpoint(client, reverseKey, checkpoint),
         openPromoted: async () => {

@@ -8,10 +8,12 @@ import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
-import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
+import type { FailoverStatus } from '../server/status/fields/failover-status.ts';
 import type { Phase } from '../server/status/fields/phase.ts';
+import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { repairRoute } from './check/repair-route.ts';
 import { Direction } from './failback/direction.ts';
+import { FailoverOutlook } from './failover-outlook.ts';
 import { oldSourceOfMirror } from './find-old-source.ts';
 import { heldAuthRoutes } from './ha/held-auth-routes.ts';
 import { type StepDownAnswer, stepDownRoute } from './ha/step-down-requester.ts';
@@ -46,6 +48,7 @@ export class MirrorMode implements Mode {
   readonly #oldSource: OldSourceMonitor;
   readonly #rehearsal: RehearsalProbe;
   readonly #members: MemberPoller;
+  readonly #outlook: FailoverOutlook;
 
   constructor(configured: ModeContext, source: Source, options: DriverOptions = {}) {
     this.#direction = new Direction(configured);
@@ -61,12 +64,23 @@ export class MirrorMode implements Mode {
     );
     this.#rehearsal = new RehearsalProbe(context, () => this.#phase === 'seating');
     this.#members = new MemberPoller(context);
+    this.#outlook = new FailoverOutlook(context, {
+      pipeline: () => this.#instance.pipeline,
+      idleRole: () => this.#idleRole,
+      refusal: () => {
+        const admission = this.#admit({ acceptLoss: true });
+        return admission instanceof SyncerError ? admission : undefined;
+      },
+    });
     const haRoutes = [
       ...this.#driver.routes,
       ...heldAuthRoutes(context.config.dataDir),
       stepDownRoute(() => this.#stepDown()),
     ];
-    const repair = repairRoute(() => this.#instance.pipeline);
+    const repair = repairRoute(
+      () => this.#instance.pipeline,
+      () => this.#instance.checks?.noteRepair(),
+    );
     this.routes = [repair, ...(context.config.ha ? haRoutes : [])];
   }
 
@@ -76,6 +90,10 @@ export class MirrorMode implements Mode {
     if (election?.contender?.isWarm === true) return true;
     const phase = this.#context.promotions.current?.phase ?? this.#phase;
     return phase === 'replicating' && pipeline?.isBlocked === false;
+  }
+
+  get failover(): FailoverStatus {
+    return this.#outlook.status;
   }
 
   get traffic(): Traffic {
@@ -123,12 +141,8 @@ export class MirrorMode implements Mode {
 
   startPromotion(request: PromotionRequest): void {
     rejectReplicaOptions(request);
-    const { pipeline, election, promoter } = this.#instance;
-    const isOpen = pipeline?.endSignal.aborted === false;
-    const admission = admit(this.#loop.role, request, {
-      pipeline: pipeline?.isWriting ? 'writing' : isOpen ? 'open' : 'none',
-      ha: election?.status,
-    });
+    const { pipeline, promoter } = this.#instance;
+    const admission = this.#admit(request);
     if (admission === 'run') promoter.run(request, required(pipeline, 'a pipeline'));
     else if (admission === 'wait') promoter.enqueue(request);
     else throw admission;
@@ -149,6 +163,7 @@ export class MirrorMode implements Mode {
     await using _members = isService ? this.#members.start() : undefined;
     await using _direction = isService ? this.#direction.watch(() => this.#isPromoted) : undefined;
     await using _rehearsal = isService ? this.#rehearsal.start() : undefined;
+    await using _outlook = isService ? this.#outlook.start() : undefined;
     const promotedFrom = (): string | undefined =>
       isService && this.#isPromoted
         ? this.#context.promotions.current?.status?.cluster_id
@@ -157,6 +172,23 @@ export class MirrorMode implements Mode {
       this.#direction.restart('the promotion has been taken back'),
     );
     await this.#loop.run();
+  }
+
+  #admit(request: Parameters<typeof admit>[1]): ReturnType<typeof admit> {
+    const { pipeline, election } = this.#instance;
+    const isOpen = pipeline?.endSignal.aborted === false;
+    return admit(this.#loop.role, request, {
+      pipeline: pipeline?.isWriting ? 'writing' : isOpen ? 'open' : 'none',
+      ha: election?.status,
+    });
+  }
+
+  /** The role, if this instance would run a failover but is not writing to the standby. */
+  get #idleRole(): string | undefined {
+    const { pipeline, election } = this.#instance;
+    const { name } = this.#loop.role;
+    const isElsewhere = election?.status?.role === 'standby';
+    return pipeline?.isWriting || isElsewhere || this.#isPromoted ? undefined : name;
   }
 
   get #phase(): Phase {

@@ -7,6 +7,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { readHeader } from '../etcd/client/header.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
 import { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
+import { type WriteTimes, withWrite } from './write-times.ts';
 
 /** The precision of the result. */
 const SAMPLE_MS = 2_000;
@@ -21,22 +22,31 @@ export interface WatchedKeys {
   readonly includes: (key: ByteString) => boolean;
 }
 
+/** Where to continue. Without a revision, earlier writes are ignored. */
+export interface WritesStart {
+  readonly times?: WriteTimes;
+  /** When the cluster was at that revision, if this process was running then. */
+  readonly checkedMs?: number | undefined;
+  /** Never rejects. */
+  readonly save?: (times: WriteTimes) => Promise<void>;
+}
+
 /**
  * Notes when a client last put a replicated key at a cluster. It watches only for a moment after the
  * revision has risen, because an open watch keeps replica mode from undoing a promotion.
  */
 export class ClientWrites implements Disposable {
-  /** When the write was noticed, in ISO 8601. */
-  lastAt: string | undefined;
+  times: WriteTimes;
   readonly #logger: Logger;
   readonly #keys: WatchedKeys;
   readonly #stopped = new AbortController();
-  /** The last revision that was checked for writes. */
-  #revision: number | undefined;
+  readonly #save: WritesStart['save'];
+  #checkedMs: number | undefined;
 
-  /** @param after a revision to begin after, instead of the current one */
-  constructor(logger: Logger, keys: WatchedKeys, open: OpenCluster, after?: number) {
-    this.#revision = after;
+  constructor(logger: Logger, keys: WatchedKeys, open: OpenCluster, start: WritesStart = {}) {
+    this.times = start.times ?? {};
+    this.#checkedMs = start.checkedMs;
+    this.#save = start.save;
     this.#logger = logger;
     this.#keys = keys;
     void repeat(() => this.#sampleUntilFailure(open), SAMPLE_MS, this.#stopped.signal);
@@ -47,29 +57,41 @@ export class ClientWrites implements Disposable {
   }
 
   async #sampleUntilFailure(open: OpenCluster): Promise<void> {
-    const { prefixes, includes } = this.#keys;
     try {
       using access = await open();
-      const { client } = access;
-      const readRevision = async (): Promise<number> =>
-        (await readHeader(client, required(prefixes[0], 'a prefix'))).revision;
-      const sample = async (): Promise<void> => {
-        const after = this.#revision;
-        this.#revision = await readRevision();
-        if (after === undefined || this.#revision <= after) return;
-        const seen = new AbortController();
-        const until = withTimeout(AbortSignal.any([this.#stopped.signal, seen.signal]), WATCH_MS);
-        const onPut = (key: ByteString): void => {
-          if (!includes(key)) return;
-          this.lastAt = new Date().toISOString();
-          seen.abort();
-        };
-        const watch = (prefix: ByteString) => watchPuts(client, prefix, after, onPut, until);
-        await Promise.all(prefixes.map(watch)).finally(() => seen.abort());
-      };
-      await repeat(sample, SAMPLE_MS, this.#stopped.signal);
+      await repeat(() => this.#sample(access.client), SAMPLE_MS, this.#stopped.signal);
     } catch (error) {
       this.#logger.debug({ reason: errorText(error) }, "could not watch clients' writes");
+    }
+  }
+
+  async #sample(client: EtcdClient): Promise<void> {
+    const [after, checkedMs] = [this.times.revision, this.#checkedMs];
+    const { revision } = await readHeader(client, required(this.#keys.prefixes[0], 'a prefix'));
+    this.#checkedMs = Date.now();
+    if (revision === after) return;
+    // Revisions that have been compacted must not be tried again.
+    this.times = { ...this.times, revision };
+    const isWritten =
+      after !== undefined && revision > after && (await this.#hasPut(client, after));
+    if (this.#stopped.signal.aborted) return;
+    const times = isWritten ? withWrite(this.times, checkedMs, Date.now()) : this.times;
+    await this.#save?.(times);
+    this.times = times;
+  }
+
+  async #hasPut(client: EtcdClient, after: number): Promise<boolean> {
+    const { prefixes, includes } = this.#keys;
+    const seen = new AbortController();
+    const until = withTimeout(AbortSignal.any([this.#stopped.signal, seen.signal]), WATCH_MS);
+    const onPut = (key: ByteString): void => {
+      if (includes(key)) seen.abort();
+    };
+    try {
+      await Promise.all(prefixes.map(prefix => watchPuts(client, prefix, after, onPut, until)));
+      return seen.signal.aborted;
+    } finally {
+      seen.abort();
     }
   }
 }

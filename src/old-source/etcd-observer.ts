@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { required } from '../base/util/required.ts';
+import { NATURAL } from '../base/util/stored-json.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
@@ -10,17 +11,21 @@ import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
 import type { OldSourceStatus } from '../server/status/fields/old-source-status.ts';
+import { timeOf } from '../server/status/figures.ts';
+import { evidenceFile } from '../storage/data-dir/evidence-file.ts';
 import { replicatedKeys } from './change.ts';
 import { ChangeSaver } from './change-saver.ts';
-import { ClientWrites, type OpenCluster } from './client-writes.ts';
+import { ClientWrites, type OpenCluster, type WritesStart } from './client-writes.ts';
 import { Journal, type JournalScope } from './journal.ts';
 import type { Observation, OldSourceObserver } from './monitor.ts';
 import { type Probe, probe } from './probe.ts';
+import { WRITE_TIMES } from './write-times.ts';
 
 const POLL_MS = 1_000;
 /** etcd serves a watch that is behind at this interval. */
 const CATCH_UP_MS = 100;
 const REMOVAL_RETRY_MS = 30_000;
+const PROMOTED_WRITES = WRITE_TIMES.extend({ promotionId: NATURAL });
 
 /** What a mode knows about the source that its promotion has left behind. */
 export interface OldSource extends JournalScope {
@@ -32,6 +37,8 @@ export interface OldSource extends JournalScope {
   readonly openPromoted: OpenCluster;
   /** The promoted cluster's revision when it opened to clients, if that is known. */
   readonly openRevision: number | undefined;
+  /** The Unix time of that, if it is known. */
+  readonly openMs: number | undefined;
 }
 
 /** Probes an etcd cluster, saves its changes, and removes etcd-syncer's learner from it. */
@@ -48,7 +55,12 @@ export class EtcdObserver implements OldSourceObserver {
   #removalDueMs = 0;
   #unremovedLearner: string | undefined;
 
-  private constructor(context: Context, source: OldSource, client: EtcdClient) {
+  private constructor(
+    context: Context,
+    source: OldSource,
+    client: EtcdClient,
+    writes: WritesStart,
+  ) {
     const filter = keyFilterOf(context.config);
     const [prefix] = filter.sourcePrefixes;
     this.#context = context;
@@ -59,7 +71,7 @@ export class EtcdObserver implements OldSourceObserver {
       context.logger,
       { prefixes: filter.destinationPrefixes, includes: key => filter.isTarget(key) },
       source.openPromoted,
-      source.openRevision,
+      writes,
     );
     this.#probedKey = keysUnder(required(prefix, 'a replicated prefix')).key;
   }
@@ -68,7 +80,7 @@ export class EtcdObserver implements OldSourceObserver {
     if (context.config.sourceEndpoints.length === 0)
       throw new SyncerError('CONFIG_INVALID', '--source-endpoints is not set');
     const client = await sourceCluster(context).connect({ clusterId: source.clusterId });
-    return new EtcdObserver(context, source, client);
+    return new EtcdObserver(context, source, client, await resumeWrites(context, source));
   }
 
   isCurrent(): boolean {
@@ -78,13 +90,13 @@ export class EtcdObserver implements OldSourceObserver {
   async observe(signal: AbortSignal): Promise<Observation> {
     if (this.#isStandby) return { status: this.#statusOf({ state: 'standby' }), delayMs: POLL_MS };
     // Read before the probe, which then shows that no failback has made this write.
-    const writtenAt = this.#restoredWrites?.lastAt;
+    const writtenMs = this.#restoredWrites?.times.lastMs;
     const found = await orAborted(
       probe(this.#client, this.#probedKey, this.#source.isStandby),
       signal,
     );
     // A failure to save must not hide that the old source accepts writes.
-    const saveError = await this.#save(found, writtenAt, signal).catch((error: unknown) => {
+    const saveError = await this.#save(found, writtenMs, signal).catch((error: unknown) => {
       signal.throwIfAborted();
       this.#saver.reset();
       return errorText(error);
@@ -113,7 +125,7 @@ export class EtcdObserver implements OldSourceObserver {
   /** Returns why changes are not being saved, if that is so. */
   async #save(
     { state, revision }: Probe,
-    writtenAt: string | undefined,
+    writtenMs: number | undefined,
     signal: AbortSignal,
   ): Promise<string | undefined> {
     this.#journal ??= await Journal.open(this.#context.config.dataDir.oldSource, this.#source);
@@ -127,7 +139,7 @@ export class EtcdObserver implements OldSourceObserver {
       return undefined;
     }
     this.#setRestored(revision < journal.progress.revision);
-    if (writtenAt !== undefined) await journal.noteClientWrite(Date.parse(writtenAt));
+    if (writtenMs !== undefined) await journal.noteClientWrite(writtenMs);
     if (revision < journal.progress.revision)
       return `it is at revision ${revision}, but had reached ${journal.progress.revision}, so it was restored or has lost data`;
     await journal.noteReturn(revision);
@@ -172,15 +184,31 @@ export class EtcdObserver implements OldSourceObserver {
   }
 
   #statusOf({ state, reason, revision }: Probe): OldSourceStatus {
-    const writtenMs = this.#journal?.progress.lastClientWriteMs;
+    const [old, promoted] = [this.#journal?.progress, this.#promotedWrites.times];
     return {
       state,
       reason,
       revision,
-      last_client_write_at: writtenMs === undefined ? undefined : new Date(writtenMs).toISOString(),
-      promoted_last_client_write_at: this.#promotedWrites.lastAt,
+      last_client_write_at: timeOf(old?.lastClientWriteMs),
+      undated_write_before: timeOf(old?.undatedWriteMs),
+      promoted_last_client_write_at: timeOf(promoted.lastMs),
+      promoted_undated_write_before: timeOf(promoted.undatedMs),
       saved: this.#journal?.saved,
       stale_learner: state === 'standby' ? undefined : this.#unremovedLearner,
     };
   }
+}
+
+/** Continues with what an earlier process has seen at the promoted cluster. */
+async function resumeWrites(
+  { config, logger }: Context,
+  { promotionId, openRevision, openMs = 0 }: OldSource,
+): Promise<WritesStart> {
+  const file = evidenceFile(config.dataDir.evidence('promotedWrites'), PROMOTED_WRITES, logger);
+  const stored = await file.load();
+  return {
+    times: stored?.promotionId === promotionId ? stored : { revision: openRevision },
+    checkedMs: openMs > performance.timeOrigin ? openMs : undefined,
+    save: times => file.save({ ...times, promotionId }),
+  };
 }

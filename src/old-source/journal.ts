@@ -33,6 +33,8 @@ const PROGRESS = z.object({
   /** The old source's revision when it first responded. Earlier writes may predate the promotion. */
   returnRevision: NATURAL.optional(),
   lastClientWriteMs: NATURAL.optional(),
+  /** When a later write was found, which was made while no process was watching. */
+  undatedWriteMs: NATURAL.optional(),
   isStandby: z.boolean().optional(),
 });
 type Progress = Readonly<z.output<typeof PROGRESS>>;
@@ -64,6 +66,8 @@ export class Journal {
   readonly #path: string;
   #progress: Progress;
   #shortage: string | undefined;
+  /** The old source's revision when it first responded to this process. */
+  #firstRevision: number | undefined;
 
   private constructor(folder: string, progress: Progress) {
     this.#folder = folder;
@@ -112,6 +116,7 @@ export class Journal {
   }
 
   async noteReturn(revision: number): Promise<void> {
+    this.#firstRevision ??= revision;
     if (this.#progress.returnRevision === undefined)
       await this.#create({ returnRevision: revision });
   }
@@ -119,7 +124,7 @@ export class Journal {
   /** For a write that cannot be appended. It is reported even if the disk fails. */
   async noteClientWrite(atMs: number): Promise<void> {
     if (atMs <= (this.#progress.lastClientWriteMs ?? 0)) return;
-    this.#progress = { ...this.#progress, lastClientWriteMs: atMs };
+    this.#progress = { ...this.#progress, lastClientWriteMs: atMs, undatedWriteMs: undefined };
     await this.#create({});
   }
 
@@ -133,8 +138,13 @@ export class Journal {
     const before = this.#progress;
     const isLateWrite = (change: Change): boolean =>
       change.revision > (before.returnRevision ?? 0) && causeOf(change, hasEnded) === 'client';
+    const write = changes.findLast(isLateWrite);
     // The write is reported even if the disk fails.
-    if (changes.some(isLateWrite)) this.#progress = { ...before, lastClientWriteMs: Date.now() };
+    if (write !== undefined)
+      this.#progress =
+        write.revision > (this.#firstRevision ?? 0)
+          ? { ...before, lastClientWriteMs: Date.now(), undatedWriteMs: undefined }
+          : { ...before, undatedWriteMs: Date.now() };
     const lines = Buffer.from(changes.map(change => lineOf(change, hasEnded)).join(''));
     const bytes = before.bytes + lines.length;
     // A failback needs room for a copy of the file.

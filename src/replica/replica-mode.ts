@@ -5,9 +5,11 @@ import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
+import type { FailoverStatus } from '../server/status/fields/failover-status.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { Controller } from './control/controller.ts';
 import { FailbackRequests } from './control/failback-requests.ts';
+import { FailoverOutlook } from './control/failover-outlook.ts';
 import { findOldSource } from './control/find-old-source.ts';
 import { SwitchoverRequests } from './control/switchover-requests.ts';
 import { UndoRequests } from './control/undo-requests.ts';
@@ -36,6 +38,7 @@ export class ReplicaMode implements Mode {
   readonly #controller: Controller;
   readonly #switchovers: SwitchoverRequests;
   readonly #undos: UndoRequests;
+  readonly #outlook: FailoverOutlook;
   readonly #oldSource: OldSourceMonitor;
   readonly #leader: LeaderProbe;
 
@@ -46,6 +49,7 @@ export class ReplicaMode implements Mode {
     this.#controller = controller;
     this.#switchovers = new SwitchoverRequests(context, controller);
     this.#undos = new UndoRequests(context, controller);
+    this.#outlook = new FailoverOutlook(context, controller, this.#undos);
     this.#oldSource = new OldSourceMonitor(context.logger, () => findOldSource(controller));
     this.#leader = new LeaderProbe(() =>
       STANDBY_ON_ITS_OWN.includes(roleOf(controller.state)) ? controller.store.current : undefined,
@@ -68,6 +72,10 @@ export class ReplicaMode implements Mode {
   get isReady(): boolean {
     const { direction, rehearsals } = this.#controller;
     return direction?.isReady === true && rehearsals.state === undefined;
+  }
+
+  get failover(): FailoverStatus {
+    return this.#outlook.status;
   }
 
   get traffic(): Traffic {
@@ -115,6 +123,7 @@ export class ReplicaMode implements Mode {
   async run(): Promise<void> {
     await using _oldSource = this.#oldSource.start();
     await using _leader = this.#leader.start();
+    await using _outlook = this.#outlook.start();
     await this.#controller.run();
   }
 

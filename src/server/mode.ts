@@ -7,6 +7,7 @@ import type { PromotionQueue } from './promotion/queue.ts';
 import type { PromotionRequest } from './promotion/types.ts';
 import type { ClusterIds } from './same-clusters.ts';
 import type { ModeStatus } from './status/build-status.ts';
+import type { FailoverStatus } from './status/fields/failover-status.ts';
 import type { Traffic } from './status/history.ts';
 
 /** What the server provides to a mode. */
@@ -25,6 +26,8 @@ export interface Mode {
   readonly routes: readonly Route[];
   /** The result of /readyz. */
   readonly isReady: boolean;
+  /** Whether this instance could fail over now, by the checks that the promotion itself makes. */
+  readonly failover: FailoverStatus;
   /** Running totals, from which the server derives throughput. */
   readonly traffic: Traffic;
   /** The clusters for which this instance takes part in an election under --ha, if it does. */

@@ -7,6 +7,7 @@ import type { Context } from '../config/context.ts';
 import { configuredHosts, hostsOf } from '../config/hosts.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
 import { httpOptionsOf } from './admin-client.ts';
+import { ActiveAnswer } from './forward/active-answer.ts';
 import { Forwarder } from './forward/forwarder.ts';
 import { healthRoutes } from './http/health-routes.ts';
 import { logLevelRoutes } from './http/log-level-routes.ts';
@@ -33,6 +34,7 @@ import { Recorder } from './status/recorder.ts';
 import type { Status } from './status/status.ts';
 import { withCompleteCommands } from './status/text/suggestions.ts';
 import { conditionsOf } from './status/verdict/conditions.ts';
+import { failoverOf } from './status/verdict/failover-answer.ts';
 import { withResolvedErrors } from './status/verdict/resolved-errors.ts';
 import { VerdictTracker } from './status/verdict/verdict.ts';
 
@@ -46,6 +48,7 @@ export class Server<M extends Mode = Mode> {
   readonly #context: ModeContext;
   readonly #http: HttpServer;
   readonly #forwarder: Forwarder;
+  readonly #activeAnswer: ActiveAnswer;
   readonly #recorder: Recorder;
   readonly #certificates: CertificateWatch;
   readonly #blackHoles: BlackHoleWatch;
@@ -88,6 +91,7 @@ export class Server<M extends Mode = Mode> {
     };
     this.mode = createMode(this.#context);
     this.#forwarder = new Forwarder(this.#context, this.mode);
+    this.#activeAnswer = new ActiveAnswer(this.#context, this.mode);
 
     exportMetrics(metrics, status);
     metrics.collect(() => this.mode.collectMetrics());
@@ -150,6 +154,7 @@ export class Server<M extends Mode = Mode> {
         await using _caughtUp = this.#caughtUp.start(this.#context.logger);
         await using _endpoints = this.#endpoints.start(this.#context);
         await using _primary = this.#primary.start();
+        await using _activeAnswer = this.#activeAnswer.start();
         await using _history = history?.start();
         // A promotion ends a passive instance, through which `promote` may be following it.
         await this.mode.run().finally(() => this.#forwarder.idle(signal));
@@ -200,7 +205,7 @@ export class Server<M extends Mode = Mode> {
     const history = this.#context.history?.status;
     const dns = resolver.problems;
     const { mismatch } = this.#endpoints;
-    const status = {
+    const facts = {
       ...withConfiguration(common, config),
       ...(dns.length > 0 && { dns }),
       ...(history && { history }),
@@ -209,6 +214,8 @@ export class Server<M extends Mode = Mode> {
       primary_record: this.#primary.statusIn({ ...common, ...(promotion && { promotion }) }),
       workspace: this.#workspace.status,
     };
+    const failover = failoverOf(facts, this.#activeAnswer.status ?? this.mode.failover);
+    const status = { ...facts, failover };
     const nowMs = Date.now();
     const verdict = this.#verdicts.verdictOf(status, nowMs);
     const assessed = {

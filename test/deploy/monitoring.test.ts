@@ -22,6 +22,7 @@ const runbook = readText('docs/runbooks.md');
 /** Metrics that Prometheus or prom-client provides. */
 const EXTERNAL_METRICS = new Set([
   'up',
+  'ALERTS',
   'process_start_time_seconds',
   'process_cpu_seconds_total',
   'process_resident_memory_bytes',

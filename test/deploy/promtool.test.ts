@@ -6,6 +6,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { CONDITION_NAMES } from '../../src/server/status/status.ts';
 import { ALERT_CASES, HEALTHY, QUIET, rehearsingFor, type Series, series } from './alert-cases.ts';
 import { ALERTS, expandVariables, ROOT, readDashboard, readYaml } from './files.ts';
 import { PROMTOOL } from './scrape-alerts.ts';
@@ -81,6 +82,44 @@ test('each case fires only its own alert, and healthy cases fire none', () => {
     alertTest(alert, change, [alert], hours),
   );
   expect(runTests([...quiet, ...cases])).toContain('SUCCESS');
+}, 300_000);
+
+function unmet(condition: string): Series {
+  return { [series('etcd_syncer_condition', `condition="${condition}",state="unmet"`)]: '1x180' };
+}
+
+test('every unmet condition fires an alert, also in a rehearsal and at a passive instance', () => {
+  const passive: Series = {
+    [series('etcd_syncer_phase', 'phase="replicating"')]: '0x180',
+    [series('etcd_syncer_phase', 'phase="standby"')]: '1x180',
+    [series('etcd_syncer_role', 'role="standby"')]: '1x180',
+    [series('etcd_syncer_standby_warm')]: '1x180',
+  };
+  const firing = ['EtcdSyncerConditionUnmet'];
+  expect(
+    runTests([
+      // The next test has `old_source`.
+      ...CONDITION_NAMES.filter(name => name !== 'old_source').map(name =>
+        alertTest(name, unmet(name), firing, 1),
+      ),
+      alertTest('rehearsal', { ...rehearsingFor(30), ...unmet('destination') }, firing),
+      alertTest('passive', { ...passive, ...unmet('takeover') }, firing),
+    ]),
+  ).toContain('SUCCESS');
+}, 300_000);
+
+test('a condition is not reported twice', () => {
+  const cases = Object.entries({
+    source: 'EtcdSyncerNoSourceStream',
+    destination: 'EtcdSyncerMemberAbsent',
+    auth: 'EtcdSyncerNotCarriedOver',
+    history: 'EtcdSyncerHistoryIncomplete',
+    old_source: 'EtcdSyncerOldSourceWritable',
+  }).map(([name, alert]) => {
+    const change = ALERT_CASES.find(each => each.alert === alert)?.change;
+    return alertTest(name, { ...change, ...unmet(name) }, [alert]);
+  });
+  expect(runTests(cases)).toContain('SUCCESS');
 }, 300_000);
 
 test("the dashboard's first panel shows the phase, a silent source or a process that is down", () => {

@@ -95,6 +95,19 @@ test.each([
   expect(journal.progress.lastClientWriteMs !== undefined).toBe(counts);
 });
 
+test('gives no time to a write that was made while no process was watching', async () => {
+  journal = await Journal.open(folder, SCOPE);
+  await journal.noteReturn(12);
+  await append(put(12, 'a'));
+  expect(journal.progress.lastClientWriteMs).toBeUndefined();
+  expect(journal.progress.undatedWriteMs).toBeDefined();
+  await append(put(13, 'a'));
+  expect(journal.progress).toMatchObject({
+    lastClientWriteMs: expect.any(Number),
+    undatedWriteMs: undefined,
+  });
+});
+
 test('at its limit, keeps the oldest changes, states a gap, and still notices writes', async () => {
   await append(put(11, 'a'));
   for (const revision of [12, 13]) await append(put(revision, 'b', 'v'.repeat(MAX_BYTES)));

@@ -270,6 +270,8 @@ for (const configuration of CONFIGURATIONS) {
     let before: Scrape | undefined;
     for (const { expected, scrape } of await visitOnce()) {
       const optionalAlerts = [...MACHINE_LOAD_ALERTS, ...(expected.laterAlerts ?? [])];
+      // It yields to the alerts that are firing, which a single expression does not know.
+      if (expected.alerts.length > 0) optionalAlerts.push('EtcdSyncerConditionUnmet');
       await expectAlerts([before ?? scrape, scrape], expected.alerts, optionalAlerts);
       before = scrape;
     }

@@ -172,7 +172,7 @@ test.each(['mirror', 'replica'] as const)(
       status =>
         status.caught_up_at !== undefined &&
         status.uptime_seconds >= 12 &&
-        status.overview?.failover.answer !== 'no',
+        status.overview?.failover.answer === 'yes',
     );
     expect(restarted?.standby_data).toMatchObject({ state: 'unknown' });
     await expectDryRun(true);

@@ -111,16 +111,18 @@ export function mirrorAbortText(oldSource: string): string {
 
 /** @param watched undefined unless a running etcd-syncer has been watching both clusters */
 export function lastWriteLines(watched: OldSourceStatus | undefined): readonly string[] {
-  const describe = (at: string | undefined): string =>
-    at ??
-    (watched ? 'none seen since the promotion' : 'unknown, because no etcd-syncer is watching');
+  const describe = (at: string | undefined, undatedBefore: string | undefined): string => {
+    if (watched === undefined) return 'unknown, because no etcd-syncer is watching';
+    if (undatedBefore === undefined) return at ?? 'none seen since the promotion';
+    return `at an unknown time before ${undatedBefore}, while etcd-syncer was not watching`;
+  };
   const hidden =
     watched && mayHideWrites(watched)
       ? 'unknown, because its changes could not all be read'
       : undefined;
   return [
-    `Last client write at the old source:       ${describe(watched?.last_client_write_at ?? hidden)}`,
-    `Last client write at the promoted cluster: ${describe(watched?.promoted_last_client_write_at)}`,
+    `Last client write at the old source:       ${describe(watched?.last_client_write_at ?? hidden, watched?.undated_write_before)}`,
+    `Last client write at the promoted cluster: ${describe(watched?.promoted_last_client_write_at, watched?.promoted_undated_write_before)}`,
   ];
 }
 

@@ -6,11 +6,13 @@ import type { RunContext } from '../../config/context.ts';
 import { describeChangedKeys } from '../../server/status/fields/audit-status.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
 import type { Status } from '../../server/status/status.ts';
+import { evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { Destination } from '../pipeline/destination.ts';
 import type { SourceStream } from '../source/stream.ts';
 import { KeyAudit } from './key-audit.ts';
 import { KeySurvey } from './key-survey.ts';
+import { STRAY_PUT } from './stray-puts.ts';
 
 const ROUND_MS = 2_000;
 /** The verdict is a warning until the first round, so that is not left waiting. */
@@ -45,6 +47,7 @@ export class Audits {
       checkpointKey: checkpointKey(prefix, pipeline.source.identity.clusterId),
       states: { resolved: state, confirmed: state.confirmedReader },
       isComparable: () => this.#isComparable,
+      strayPut: evidenceFile(config.dataDir.evidence('strayPut'), STRAY_PUT, logger),
       report: error => errors.report(error),
       logger,
       signal: pipeline.endSignal,

@@ -11,10 +11,11 @@ import { join } from '../../etcd/paging/join.ts';
 import { targetPages } from '../../etcd/paging/key-pages.ts';
 import type { Change } from '../../old-source/change.ts';
 import { type AuditStatus, describeChangedKeys } from '../../server/status/fields/audit-status.ts';
+import type { Evidence } from '../../storage/data-dir/evidence-file.ts';
 import { statePages } from '../writer/state-pages.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { ForeignWrites } from './foreign-writes.ts';
-import { StrayPuts } from './stray-puts.ts';
+import { type StrayPut, StrayPuts } from './stray-puts.ts';
 import { type States, Suspects } from './suspects.ts';
 
 /** After a comparison of all keys, the next one waits this many times as long as it took. */
@@ -32,6 +33,7 @@ export interface KeyAuditOptions {
   readonly writer: Pick<DestinationWriter, 'checkpoint' | 'setAudited' | 'refreshCheckpoint'>;
   /** True while the destination should equal the states: it is seeded, and not being promoted. */
   readonly isComparable: () => boolean;
+  readonly strayPut: Evidence<StrayPut>;
   readonly report: (error: SyncerError) => void;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -59,7 +61,7 @@ export class KeyAudit implements Disposable {
     this.#options = options;
     this.#writes = new ForeignWrites(options.client, options.filter.destinationPrefixes);
     this.#suspects = new Suspects(options.filter, options.states);
-    this.#strays = new StrayPuts(options.filter, options.states);
+    this.#strays = new StrayPuts(options.filter, options.states, options.strayPut);
   }
 
   get status(): AuditStatus {
@@ -106,6 +108,7 @@ export class KeyAudit implements Disposable {
       throw new Error('the checkpoint has been deleted or rolled back');
     }
     const { followsFailback, keepsForeign } = writer.checkpoint ?? {};
+    if (followsFailback && this.#mark === undefined) await this.#strays.restore();
     // The writes of the first round may be of any age, even from before the failback.
     const seeksStrays = followsFailback && !keepsForeign && this.#mark !== undefined;
     const add = (change: Change): void => {

@@ -1,11 +1,16 @@
+import * as z from 'zod';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { Change } from '../../old-source/change.ts';
 import type { AuditStatus } from '../../server/status/fields/audit-status.ts';
+import type { Evidence } from '../../storage/data-dir/evidence-file.ts';
 import type { States } from './suspects.ts';
 
 /** Each may cost a request, and one put by a client is enough for a warning. */
 const MAX_CANDIDATES = 8;
+
+export const STRAY_PUT = z.object({ key: z.string(), atMs: z.number() });
+export type StrayPut = z.infer<typeof STRAY_PUT>;
 
 /**
  * Notices clients that a failback has left behind at the destination, by their puts of keys that are
@@ -16,9 +21,11 @@ export class StrayPuts {
   readonly #states: States;
   /** One key for each revision. */
   readonly #candidates = new Map<number, ByteString>();
-  #latest: { readonly key: ByteString; readonly atMs: number } | undefined;
+  readonly #evidence: Evidence<StrayPut>;
+  #latest: StrayPut | undefined;
 
-  constructor(filter: KeyFilter, states: States) {
+  constructor(filter: KeyFilter, states: States, evidence: Evidence<StrayPut>) {
+    this.#evidence = evidence;
     this.#filter = filter;
     this.#states = states;
   }
@@ -26,8 +33,12 @@ export class StrayPuts {
   get status(): AuditStatus['stray_put'] {
     if (this.#latest === undefined) return undefined;
     const { key, atMs } = this.#latest;
-    const seconds = (performance.now() - atMs) / 1_000;
-    return { key: Buffer.from(key, 'latin1').toString(), seconds };
+    return { key, seconds: Math.max(0, Date.now() - atMs) / 1_000 };
+  }
+
+  /** Continues with what an earlier process has noticed. */
+  async restore(): Promise<void> {
+    this.#latest ??= await this.#evidence.load();
   }
 
   /** Ignores deletions, because leases cause them too. */
@@ -44,7 +55,9 @@ export class StrayPuts {
     this.#candidates.clear();
     for (const [revision, key] of candidates) {
       if (!(await isForeign(revision))) continue;
-      this.#latest = { key, atMs: performance.now() };
+      const put = { key: Buffer.from(key, 'latin1').toString(), atMs: Date.now() };
+      await this.#evidence.save(put);
+      this.#latest = put;
       return;
     }
   }

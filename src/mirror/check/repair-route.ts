@@ -40,7 +40,7 @@ export interface RepairResponse {
  * carries only keys and names. The correct values come from etcd-syncer's local copy of the
  * source's data.
  */
-export function repairRoute(pipeline: () => Pipeline | undefined): Route {
+export function repairRoute(pipeline: () => Pipeline | undefined, onRepaired: () => void): Route {
   return {
     method: 'POST',
     path: REPAIR_PATH,
@@ -53,6 +53,8 @@ export function repairRoute(pipeline: () => Pipeline | undefined): Route {
         throw new SyncerError('REPAIR_NOT_NOW', reason ?? '');
       }
       replyJson(response, toResponse(await current.destination.writer.repair(wanted)));
+      // An empty request only tests the caller's access.
+      if (Object.values(wanted).some(items => items.length > 0)) onRepaired();
     },
   };
 }

@@ -1,11 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import * as z from 'zod';
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Metrics } from '../../base/metrics.ts';
+import { NATURAL } from '../../base/util/stored-json.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { CheckStatus } from '../../server/status/status.ts';
+import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import { Check, defaultCheckOptions } from './check.ts';
 import { type CheckReport, resultOf, STALE_MESSAGE } from './report.ts';
 import type { Difference } from './types.ts';
@@ -19,15 +22,32 @@ const MAX_NAMED = 3;
 const FIRST_DELAY_FRACTION = 0.1;
 const MAX_FIRST_DELAY_MS = 600_000;
 const POLL_MS = 500;
+/** A repair is a series of requests, which has ended once they pause for this long. */
+const REPAIR_QUIET_MS = 2_000;
+/** Differences may also be repaired by other means, so they are checked again before the interval ends. */
+const RECHECK = { minMs: 60_000, durations: 10 };
+
+const STORED_CHECK = z.object({
+  last: z.object({
+    at: z.iso.datetime(),
+    keys: NATURAL,
+    differences: NATURAL,
+    seconds: z.number(),
+  }),
+  counts: z.record(z.string(), NATURAL),
+  run: NATURAL,
+});
+export type StoredCheck = z.infer<typeof STORED_CHECK>;
 
 export interface ScheduledCheckOptions {
   readonly intervalSeconds: number;
   /** Returns true once replication has caught up. Checks wait for that. */
   readonly isReplicating: () => boolean;
-  /** Runs one comparison. `run` is the number of earlier ones. */
+  /** Runs one comparison. `run` selects its sample, which stays the same while it has differences. */
   readonly compare: (run: number, signal: AbortSignal) => Promise<CheckReport>;
   /** Called by `stop`, after the last comparison has finished. */
   readonly close: () => void;
+  readonly evidence: Evidence<StoredCheck>;
   readonly metrics: Metrics;
   readonly errors: ErrorLog;
   readonly logger: Logger;
@@ -48,7 +68,8 @@ export class ScheduledCheck {
   readonly #options: ScheduledCheckOptions;
   readonly #abort = new AbortController();
   readonly #running: Promise<void>;
-  #runs = 0;
+  #run = 0;
+  #repairedMs: number | undefined;
   #last: CheckStatus | undefined;
 
   constructor(options: ScheduledCheckOptions) {
@@ -73,6 +94,7 @@ export class ScheduledCheck {
         metrics,
         errors,
         logger,
+        evidence: evidenceFile(config.dataDir.evidence('lastCheck'), STORED_CHECK, logger),
         intervalSeconds: config.checkInterval,
         compare: (run, signal) =>
           new Check({
@@ -80,7 +102,6 @@ export class ScheduledCheck {
             source,
             destination,
             share: config.checkSample / 100,
-            // A different sample each time.
             seed: run,
             maxRate: config.checkMaxRate,
             maxLoad: config.checkMaxLoad / 100,
@@ -107,6 +128,11 @@ export class ScheduledCheck {
     return this.#last;
   }
 
+  /** Has the differences checked again, including those of a comparison that is running. */
+  noteRepair(): void {
+    this.#repairedMs = performance.now();
+  }
+
   /** Cancels a running check, and resolves when it has stopped. */
   async stop(): Promise<void> {
     const { metrics, close } = this.#options;
@@ -121,24 +147,49 @@ export class ScheduledCheck {
     const { signal } = this.#abort;
     const pause = (delayMs: number): Promise<void> => sleep(delayMs, undefined, { signal });
     const intervalMs = intervalSeconds * 1_000;
+    let dueMs = performance.now() + Math.min(intervalMs * FIRST_DELAY_FRACTION, MAX_FIRST_DELAY_MS);
+    await this.#restore();
     try {
-      await pause(Math.min(intervalMs * FIRST_DELAY_FRACTION, MAX_FIRST_DELAY_MS));
       for (;;) {
-        while (!isReplicating()) await pause(POLL_MS);
+        dueMs = Math.min(dueMs, performance.now() + this.#recheckMs);
+        while (!((performance.now() >= dueMs || this.#isRepaired) && isReplicating()))
+          await pause(POLL_MS);
+        this.#repairedMs = undefined;
         await this.#checkOnce(signal);
-        await pause(intervalMs);
+        dueMs = performance.now() + intervalMs;
       }
     } catch (error) {
       if (!signal.aborted) throw error;
     }
   }
 
+  get #recheckMs(): number {
+    if (!this.#last?.differences) return Number.POSITIVE_INFINITY;
+    return Math.max(RECHECK.minMs, RECHECK.durations * this.#last.seconds * 1_000);
+  }
+
+  get #isRepaired(): boolean {
+    if (!this.#last?.differences || this.#repairedMs === undefined) return false;
+    return performance.now() - this.#repairedMs >= REPAIR_QUIET_MS;
+  }
+
+  /** Differences stand until a check no longer finds them. A clean result says nothing about today. */
+  async #restore(): Promise<void> {
+    const stored = await this.#options.evidence.load();
+    if (stored?.last.differences) this.#show(stored);
+  }
+
+  #show({ last, counts, run }: StoredCheck): void {
+    this.#last = last;
+    this.#run = run;
+    for (const [kind, count] of Object.entries(counts))
+      this.#options.metrics.set('etcd_syncer_check_differences', count, { kind });
+  }
+
   async #checkOnce(signal: AbortSignal): Promise<void> {
     const { compare, metrics, errors } = this.#options;
-    const run = this.#runs;
-    this.#runs += 1;
     try {
-      this.#publish(await compare(run, signal));
+      await this.#publish(await compare(this.#run, signal));
     } catch (error) {
       if (signal.aborted) return;
       metrics.add('etcd_syncer_check_failures_total');
@@ -147,27 +198,28 @@ export class ScheduledCheck {
       }
       errors.report(toSyncerError(error));
     }
+    if (!this.#last?.differences) this.#run += 1;
   }
 
   /**
    * Publishes the result. Throws CHECK_NO_PAIR if it is inconclusive: every difference may be a
    * change in flight (`unsettled`), or replication has stalled.
    */
-  #publish(report: CheckReport): void {
-    const { metrics, errors, logger } = this.#options;
+  async #publish(report: CheckReport): Promise<void> {
+    const { evidence, metrics, errors, logger } = this.#options;
     const { keys, values, leases, total, unsettled, counts, first, seconds } = report;
     if (resultOf(report) === 'unknown') {
       const names = namesOf(report.firstUnsettled);
       const text = `${unsettled} differences in leases, users or roles may be changes still in flight, such as ${names}`;
       throw new SyncerError('CHECK_NO_PAIR', unsettled > 0 ? text : STALE_MESSAGE);
     }
-    for (const [kind, count] of Object.entries(counts)) {
-      metrics.set('etcd_syncer_check_differences', count, { kind });
-    }
+    const last = { at: new Date().toISOString(), keys, differences: total, seconds };
+    const result = { last, counts, run: this.#run };
+    if (total > 0 || this.#last?.differences) await evidence.save(result);
+    this.#show(result);
     metrics.set('etcd_syncer_check_keys', keys);
     metrics.set('etcd_syncer_check_coverage_ratio', keys === 0 ? 1 : values / keys);
     metrics.set('etcd_syncer_check_last_success_timestamp_seconds', Date.now() / 1_000);
-    this.#last = { at: new Date().toISOString(), keys, differences: total, seconds };
     logger.info({ keys, leases, differences: total, unsettled, seconds }, 'checked');
     if (total === 0) return;
     const kinds = Object.entries(counts).filter(([, count]) => count > 0);

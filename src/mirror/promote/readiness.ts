@@ -3,7 +3,6 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
-import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -13,13 +12,11 @@ import type {
   PromotionRequest,
   PromotionVerdict,
 } from '../../server/promotion/types.ts';
-import { requireWritable } from '../guards/destination-health.ts';
 import { mayCompact } from '../writer/may-compact.ts';
-import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
 import { findLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
-import { PromotionRecordStore } from './promotion-record-store.ts';
 import { SourceDeadline, type SourceProbe } from './source-deadline.ts';
+import { findAlarm, isCompleteCopy, readStandby } from './standby-facts.ts';
 import { evaluatePromotion } from './verdict.ts';
 
 /** How long the source is observed for client writes. */
@@ -279,44 +276,24 @@ export class PromotionReadiness {
    * this source.
    */
   async readCheckpoint(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
-    const { client } = replication.destination;
-    const { config } = this.#context;
+    const { client, filter } = replication.destination;
     const { clusterId, retry } = this.#options;
-    const { key } = new PromotionRecordStore(client, config.checkpointPrefix, clusterId);
-    const { checkpoint } = await retry(
-      'read the checkpoint',
-      () => readCheckpoint(client, key),
-      signal,
-    );
-    if (checkpoint === undefined) {
-      throw new SyncerError(
-        'DEST_CHECKPOINT_LOST',
-        'the destination has no checkpoint of this source',
-      );
-    }
-    // A dry run must report the errors that would block a real promotion.
-    await neededSeeding(checkpoint, client, replication.destination.filter, 'refuse');
+    const read = () => readStandby(client, filter, clusterId);
+    const checkpoint = await retry('read the checkpoint', read, signal);
     const { revision, isConsistent } = this.#facts;
     const confirmed = Math.max(this.#facts.confirmed, checkpoint.index);
-    const isPartial = checkpoint.seeding !== undefined || checkpoint.partsDone > 0;
     this.record({
       confirmed,
       isInRehearsal: checkpoint.promoted?.isRehearsal === true,
       revision: Math.max(revision, checkpoint.revision),
-      // A checkpoint at index 0 means that the destination has received nothing yet.
-      isConsistent: isConsistent && !isPartial && confirmed > 0,
+      isConsistent: isConsistent && isCompleteCopy(checkpoint, confirmed),
     });
   }
 
   /** Checks for an alarm at the destination. Rejects if the destination is down. */
   async readAlarm(client: EtcdClient): Promise<void> {
-    try {
-      await requireWritable(client, this.#context.config.checkpointPrefix);
-    } catch (error) {
-      const { code, message } = toSyncerError(error);
-      if (code !== 'DEST_NOSPACE' && code !== 'DEST_CORRUPT') throw error;
-      this.record({ alarm: { code, text: `the destination rejects writes: ${message.trim()}` } });
-    }
+    const alarm = await findAlarm(client, this.#context.config.checkpointPrefix);
+    if (alarm !== undefined) this.record({ alarm });
   }
 
   /**

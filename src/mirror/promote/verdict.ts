@@ -51,17 +51,23 @@ export function evaluatePromotion(
   };
 }
 
+/** Returns the blocker that --accept-loss does not lift, if any. /status asks this too. */
+export function findFailoverBlocker(
+  facts: Pick<PromotionFacts, 'alarm' | 'isConsistent'>,
+): PromotionIssue | undefined {
+  if (facts.alarm !== undefined || facts.isConsistent) return facts.alarm;
+  return {
+    code: 'PROMOTE_INCONSISTENT',
+    text: 'the destination does not match any single revision of the source: it has received no data yet, or only part of a snapshot or a large entry',
+  };
+}
+
 function findBlockers(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
-  const { isSourceAnswering, lateWrites, isConsistent, differences } = facts;
+  const { isSourceAnswering, lateWrites, differences } = facts;
+  const blocker = findFailoverBlocker(facts);
+  const found = blocker === undefined ? [] : [blocker];
   // Nothing else is assessed after an alarm was found.
-  if (facts.alarm !== undefined) return [facts.alarm];
-  const found: PromotionIssue[] = [];
-  if (!isConsistent) {
-    found.push({
-      code: 'PROMOTE_INCONSISTENT',
-      text: 'the destination does not match any single revision of the source: it has received no data yet, or only part of a snapshot or a large entry',
-    });
-  }
+  if (facts.alarm !== undefined) return found;
   if (facts.diverged !== undefined && !request.acceptLoss) {
     const text = `${facts.diverged}: the source's history has diverged from the destination's. --accept-loss promotes the data from before the divergence`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });

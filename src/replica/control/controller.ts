@@ -8,6 +8,7 @@ import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import { SpaceWait } from '../../storage/data-dir/space-wait.ts';
 import { runThenClose } from '../../storage/data-dir/storage.ts';
+import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import {
   alreadyPromoted,
   directionChanged,
@@ -76,6 +77,7 @@ export class Controller implements OperationHost {
   readonly #promoterHost: PromoterHost = {
     isUndoing: () => this.store.record.undo?.pending !== undefined,
     onRehearsal: seconds => this.rehearsals.open(seconds),
+    requireRoom: () => requireRoomForRecords(this.#context.config.dataDir.path),
   };
   readonly #context: ModeContext;
   readonly #instances: InstanceList;

@@ -108,6 +108,10 @@ export class Direction {
     return !isIdle && this.#instance instanceof HaInstance ? this.#instance : undefined;
   }
 
+  get needsSource(): boolean {
+    return this.#needsSource;
+  }
+
   get sessionState(): State['session'] {
     if (this.opened === undefined) return 'none';
     if (this.opened.session.hasEndedReplication) return 'ended';

@@ -32,6 +32,8 @@ export async function findOldSource(controller: Controller): Promise<EtcdObserve
     promotionId,
     commonRevision: commonRevision ?? 0,
     openRevision,
+    // Polling finds this process's own promotion as soon as it is done.
+    openMs: controller.state.promotion === 'done' ? Date.now() : undefined,
     isCurrent,
     isStandby: hasVirtualLeader,
     openPromoted: () => openStandbyClient(context),

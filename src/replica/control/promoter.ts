@@ -33,6 +33,7 @@ export interface PromoterHost {
   readonly isUndoing?: () => boolean;
   /** See `ReplicaPromotionOptions`. */
   readonly onRehearsal?: (seconds: number | undefined) => Promise<void>;
+  readonly requireRoom?: () => Promise<void>;
 }
 
 /**

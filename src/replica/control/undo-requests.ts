@@ -4,6 +4,7 @@ import type { ModeContext } from '../../server/mode.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
+import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { isRehearsing, type PromotionToUndo } from '../records/undo-record.ts';
@@ -65,11 +66,18 @@ export class UndoRequests implements UndoApi {
     work.catch((error: unknown) => waiting.refuse(toOperationError(error)));
   }
 
+  /** Throws what would refuse the failover. The dry run and /status ask this too. */
+  async planFailover(): Promise<Planned> {
+    await requireRoomForRecords(this.#context.config.dataDir.path);
+    const planned = await this.#requirePlan(true);
+    if (planned.blockers.length > 0) throw refused(planned.blockers.join('; '), true);
+    return planned;
+  }
+
   async #assess(waiting: WaitingPromotion): Promise<void> {
     await this.#controller.rehearsals.review();
-    const { promotion, blockers } = await this.#requirePlan(true);
+    const { promotion } = await this.planFailover();
     const { received = 0, committed = 0 } = this.#controller.direction?.status().positions ?? {};
-    if (blockers.length > 0) throw new SyncerError('PROMOTE_INCONSISTENT', blockers.join('; '));
     waiting.finishDryRun({
       cluster_id: formatId(promotion.source),
       destination: this.#controller.store.current.config.standbyPeers.join(),
@@ -97,7 +105,7 @@ export class UndoRequests implements UndoApi {
     if (operations.undo !== undefined) return;
     await this.#controller.begin(
       isFailover ? 'fail-over' : 'undo',
-      () => this.#requirePlan(isFailover),
+      () => (isFailover ? this.planFailover() : this.#requirePlan(false)),
       async planned => {
         const { promotion, adoption, blockers } = planned;
         if (blockers.length > 0) throw refused(blockers.join('; '), isFailover);

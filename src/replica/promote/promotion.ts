@@ -51,6 +51,8 @@ export interface ReplicaPromotionOptions {
   readonly logger: Logger;
   /** Records a rehearsal once its failover is complete, with the time that this took. */
   readonly onRehearsal?: ((seconds: number | undefined) => Promise<void>) | undefined;
+  /** Throws if the promotion's records could not be written, which a dry run does not try. */
+  readonly requireRoom?: () => Promise<void>;
 }
 
 /**
@@ -195,7 +197,8 @@ export class ReplicaPromotion implements Promotion {
       let removalTimeoutMs = REMOVAL_TIMEOUT_MS;
       const isResumed = standby.hasEndedReplication;
       if (!isResumed) {
-        if (!this.request.dryRun) await standby.prepareFailback();
+        if (this.request.dryRun) await this.#options.requireRoom?.();
+        else await standby.prepareFailback();
         await (this.request.rehearsal ? this.#drainForRehearsal(signal) : this.#drain(signal));
         this.#warnAboutProblems();
         if (!this.#isSourceReachable) removalTimeoutMs = OFFLINE_REMOVAL_TIMEOUT_MS;

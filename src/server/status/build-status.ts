@@ -2,9 +2,9 @@ import type { RecordedError } from '../../base/errors/error-log.ts';
 import type { ModeName } from '../../base/model/configuration.ts';
 import type { SourceKind } from '../../base/model/position.ts';
 import { COMMIT, VERSION } from '../../base/version.ts';
+import type { Phase } from './fields/phase.ts';
 import { unavailableFigures } from './figures.ts';
 import { NO_THROUGHPUT, type Throughput } from './history.ts';
-import type { Phase } from './fields/phase.ts';
 import type { Status } from './status.ts';
 
 type ServerField =
@@ -13,6 +13,7 @@ type ServerField =
   | 'overview'
   | 'verdict'
   | 'conditions'
+  | 'failover'
   | 'config_error'
   | 'workspace'
   | 'mode'

@@ -4,17 +4,18 @@ import type { HistoryStatus } from '../../history/record/status.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import type { Verdict } from './fields/assessment.ts';
 import type { AuditStatus } from './fields/audit-status.ts';
+import type { FailoverStatus } from './fields/failover-status.ts';
 import type { HaStatus } from './fields/ha-status.ts';
-import type { PrimaryStatus } from './fields/primary-status.ts';
-import type { Throughput } from './history.ts';
 import type { MemberLists } from './fields/member-list.ts';
 import type { OldSourceStatus } from './fields/old-source-status.ts';
-import type { Overview } from './overview/types.ts';
 import type { Phase, Progress } from './fields/phase.ts';
+import type { PrimaryStatus } from './fields/primary-status.ts';
 import type { RehearsalStatus, UndoStatus } from './fields/rehearsal-status.ts';
 import type { SourceSections, SourceStatus } from './fields/source-status.ts';
-import type { Stall } from './progress/stall.ts';
 import type { SwitchoverStatus } from './fields/switchover-status.ts';
+import type { Throughput } from './history.ts';
+import type { Overview } from './overview/types.ts';
+import type { Stall } from './progress/stall.ts';
 
 /*
  * The JSON of /status, from which the `status` command, the page and most metrics are derived. Its
@@ -41,19 +42,22 @@ export interface CheckStatus {
   readonly failed_at?: string;
 }
 
-export type ConditionName =
-  | 'source'
-  | 'destination'
-  | 'lag'
-  | 'keys'
-  | 'forwarding'
-  | 'filter'
-  | 'revisions'
-  | 'version'
-  | 'promotion'
-  | 'auth'
-  | 'takeover'
-  | 'old_source';
+export const CONDITION_NAMES = [
+  'source',
+  'destination',
+  'lag',
+  'keys',
+  'forwarding',
+  'filter',
+  'revisions',
+  'version',
+  'promotion',
+  'history',
+  'auth',
+  'takeover',
+  'old_source',
+] as const;
+export type ConditionName = (typeof CONDITION_NAMES)[number];
 
 /** One of the things that a good verdict requires; see conditions.ts. */
 export interface Condition {
@@ -158,6 +162,8 @@ export interface Status extends SourceSections {
   readonly verdict?: Verdict;
   /** Those that apply in this phase; undefined = the process runs an older release. */
   readonly conditions?: readonly Condition[];
+  /** undefined = the process runs an older release. */
+  readonly failover?: FailoverStatus;
   /** The value of --mode; undefined = the process runs an older release. */
   readonly mode?: ModeName;
   /** The fields that are present only for compatibility: they do not apply here, or are not known yet. */

@@ -60,6 +60,9 @@ const NAMES = {
   settledReadings: 'settled-readings.json',
   sourceHeard: 'source-heard',
   sourceLevel: 'source-level',
+  lastCheck: 'last-check.json',
+  strayPut: 'stray-put.json',
+  promotedWrites: 'promoted-writes.json',
 } as const;
 
 /**
@@ -300,6 +303,11 @@ export class DataDir {
    */
   get timelines(): string {
     return join(this.root.path, 'timelines');
+  }
+
+  /** An observation that only /status uses: see evidence-file.ts. */
+  evidence(name: 'lastCheck' | 'strayPut' | 'promotedWrites'): string {
+    return this.#pathOf(name);
   }
 
   /** The raft log: received entries and the hard state. */

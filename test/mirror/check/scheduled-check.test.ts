@@ -6,8 +6,10 @@ import { buildCheckReport, type CheckReport, Findings } from '../../../src/mirro
 import {
   ScheduledCheck,
   type ScheduledCheckOptions,
+  type StoredCheck,
 } from '../../../src/mirror/check/scheduled-check.ts';
 import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
+import { evidenceInMemory } from '../../kit/evidence.ts';
 import { until } from '../../kit/until.ts';
 
 const keys = { compared: 4, values: 4, foreign: 0, unknown: 0, total: 4, pairs: [] };
@@ -17,13 +19,17 @@ const equal = buildCheckReport(keys, new Findings(1), {
   seconds: 1,
 });
 
-function started(options: Pick<ScheduledCheckOptions, 'intervalSeconds' | 'compare'>) {
+function started(
+  options: Pick<ScheduledCheckOptions, 'intervalSeconds' | 'compare'>,
+  evidence = evidenceInMemory<StoredCheck>(),
+) {
   const logger = createLogger({ level: 'fatal', format: 'json' });
   const metrics = new Metrics();
   const errors = new ErrorLog(logger, metrics);
   let polls = 0;
   const check = new ScheduledCheck({
     ...options,
+    evidence,
     isReplicating: () => {
       polls += 1;
       return polls > 2;
@@ -65,3 +71,36 @@ test('counts a check with only unsettled differences as failed', async () => {
   expect(await metric('failures_total')).toBeGreaterThan(0);
   expect([await metric('last_success_timestamp_seconds'), check.last]).toEqual([0, undefined]);
 });
+
+test.each([
+  ['a repair', 10_000],
+  ['a change by other means', 90_000],
+])(
+  'differences survive a restart, and their sample is checked again after %s',
+  async (cause, withinMs) => {
+    useFakeClock();
+    const evidence = evidenceInMemory<StoredCheck>();
+    const different = { ...equal, total: 2, counts: { ...equal.counts, value: 2 } };
+    const first = started(
+      { intervalSeconds: 2, compare: async run => (run === 1 ? different : equal) },
+      evidence,
+    );
+    await advanceUntil(() => first.check.last?.differences === 2, 'the differences', 15_000);
+    await first.check.stop();
+
+    const runs: number[] = [];
+    const compare = async (run: number) => {
+      runs.push(run);
+      return equal;
+    };
+    const { check, metric } = started({ intervalSeconds: 86_400, compare }, evidence);
+    await until(() => check.last !== undefined, 'the stored result');
+    expect(check.last).toEqual(first.check.last);
+    expect(await metric('differences{kind="value"}')).toBe(2);
+    if (cause === 'a repair') check.noteRepair();
+    await advanceUntil(() => check.last?.differences === 0, 'the next check', withinMs);
+    await check.stop();
+    expect(runs).toEqual([1]);
+    expect((await evidence.load())?.last.differences).toBe(0);
+  },
+);

@@ -26,7 +26,7 @@ test('a passive instance notices a rejected login and a dead destination, withou
     .toMatchObject({
       primary: { cluster: 'source' },
       source: { role: 'primary', members: [{ name: 'm0', role: 'leader', state: 'up' }] },
-      failover: { answer: 'unknown' },
+      failover: { answer: 'yes' },
     });
 
   const addsEntries = async (): Promise<boolean> => {

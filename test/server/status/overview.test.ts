@@ -40,13 +40,37 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     });
   });
 
-  test('a standby that is lost during a rehearsal makes the verdict bad', () => {
-    const { status, now } = recorded(mode, 'rehearsing', each =>
-      withMembersDown(each, 'destination'),
-    );
+  test('a blocker during a rehearsal makes the verdict bad', () => {
+    const { status, now } = recorded(mode, 'rehearsing', () => ({
+      failover: { answer: 'no', reason: 'the standby has a learner' },
+    }));
     const tracker = new VerdictTracker();
     tracker.verdictOf(status, now - 5_000);
     expect(tracker.verdictOf(status, now)).toMatchObject({ state: 'bad', side: 'destination' });
+  });
+
+  test.each(['healthy', 'rehearsing'] as const)('unreachable members do not decide: %s', state => {
+    const overview = overviewIn(state, each => withMembersDown(each, 'destination'));
+    expect(overview?.failover.answer).toBe('yes');
+  });
+
+  test.each<Partial<Status>>([
+    { failover: { answer: 'no', reason: 'the cause' } },
+    {
+      history: {
+        retention_seconds: 1,
+        bytes: 0,
+        limit_bytes: 1,
+        windows: [],
+        problem: 'the cause',
+      },
+    },
+  ])('the verdict is not good with %j', change => {
+    const { status, now } = recorded(mode, 'healthy', () => change);
+    expect(new VerdictTracker().verdictOf(status, now)).toMatchObject({
+      state: 'warning',
+      text: expect.stringContaining('the cause'),
+    });
   });
 
   test('a pause names its cause although the history failed later, and notices a lost primary', () => {
@@ -77,17 +101,22 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
   test('a passive instance names the primary, and refers to the active one for the rest', () => {
     const writer = { name: 'one', url: 'http://one:9380' };
     const ha = { role: 'standby', replica: 'two', takeovers: 0 } as const;
+    const via = { url: writer.url, text: 'Yes, with risks', state: 'warning' } as const;
     const referral = { state: 'unknown', detail: expect.stringContaining(writer.url) };
     expect(
-      overviewIn('healthy', () => ({ phase: 'standby', ha: { ...ha, writer } })),
+      overviewIn('healthy', () => ({
+        phase: 'standby',
+        ha: { ...ha, writer },
+        failover: { answer: 'yes', via },
+      })),
     ).toMatchObject({
       primary: { text: EAST },
       standby_data: referral,
-      failover: referral,
+      failover: { ...referral, answer: 'yes', text: via.text, state: via.state },
     });
     expect(overviewIn('healthy', () => ({ phase: 'standby', ha }))).toMatchObject({
       primary: { text: 'Unknown' },
-      failover: { answer: 'unknown' },
+      failover: { detail: expect.stringContaining('`etcd-syncer promote --accept-loss`') },
     });
     const promoted = { ...ha, promoted: true } as const;
     expect(overviewIn('healthy', () => ({ phase: 'standby', ha: promoted }))?.primary.text).toBe(
@@ -203,7 +232,7 @@ describe('the primary', () => {
   const during = (change: Change) => recorded('replica', 'healthy', change).status.overview;
   const started = { from: 'a', to: 'b', started_at: '2026-01-01T00:00:00.000Z' };
 
-  test('is changing during a switchover, which blocks a failover', () => {
+  test('is changing during a switchover', () => {
     const attempt = { ...started, step: 'fencing' } as const;
     const overview = during(() => ({ switchover: { count: 0, reversed: false, attempt } }));
     expect(overview?.primary).toEqual({
@@ -211,7 +240,6 @@ describe('the primary', () => {
       text: 'Changing',
       detail: `From ${EAST} to ${WEST}.`,
     });
-    expect(overview?.failover.answer).toBe('no');
   });
 
   test('stays the promoted cluster during a failback', () => {
@@ -246,11 +274,10 @@ describe('the primary', () => {
   });
 });
 
-test('a mirror with part of a snapshot has no time, and cannot fail over', () => {
+test('a mirror with part of a snapshot has no time', () => {
   const { status } = recorded('mirror', 'healthy', ({ destination }) => ({
     phase: 'bootstrapping',
     destination: { ...destination, consistent: false },
   }));
   expect(status.overview?.standby_data).not.toHaveProperty('as_of');
-  expect(status.overview?.failover.answer).toBe('no');
 });

@@ -2,8 +2,9 @@ import { readFileSync } from 'node:fs';
 import type { ModeName } from '../../../src/base/model/configuration.ts';
 import type { HistoryResponse } from '../../../src/server/status/history.ts';
 import { overviewOf } from '../../../src/server/status/overview/overview.ts';
-import { withResolvedErrors } from '../../../src/server/status/verdict/resolved-errors.ts';
 import type { Status } from '../../../src/server/status/status.ts';
+import { failoverOf } from '../../../src/server/status/verdict/failover-answer.ts';
+import { withResolvedErrors } from '../../../src/server/status/verdict/resolved-errors.ts';
 
 /* Responses of a real process, which test/server/overview.etcd.test.ts records. */
 
@@ -37,7 +38,8 @@ export function recorded(
   change: (status: Status) => Partial<Status> = () => ({}),
 ): Recording {
   const recording = JSON.parse(readFileSync(recordingFile(mode, state), 'utf8')) as Recording;
-  const status = { ...recording.status, ...change(recording.status) };
+  const facts = { ...recording.status, ...change(recording.status) };
+  const status = { ...facts, failover: failoverOf(facts, facts.failover!) };
   const overview = overviewOf(status, recording.now);
   return { ...recording, status: withResolvedErrors({ ...status, overview }) };
 }

@@ -356,11 +356,20 @@ groups:
           runbook: docs/runbooks.md#etcdsyncerdifferences
 
       - alert: EtcdSyncerConditionUnmet
-        # The other conditions have alerts of their own, which fire sooner.
+        # Covers every condition. The exceptions are those that another alert reports: one that is firing for the
+        # same reason, EtcdSyncerNotReplicating before replication has caught up, and EtcdSyncerPromoted.
         expr: |
-          max without (state) (
-            etcd_syncer_condition{job="etcd-syncer",state!="met",condition=~"keys|filter|revisions|version|promotion"}
-          ) unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase="replicating"} == 0
+          max without (state) (etcd_syncer_condition{job="etcd-syncer",state!="met"})
+          unless on (job, instance, condition) (
+            etcd_syncer_condition{job="etcd-syncer",condition=~"source|destination|lag|forwarding|takeover"}
+            and on (job, instance) ALERTS{job="etcd-syncer",alertstate="firing",alertname=~"EtcdSyncer(NoSourceStream|SourceSilent|Lagging|Stalled|DestinationRetries|MemberAbsent|StandbyUnfit|StandbyCold)"}
+            or etcd_syncer_condition{job="etcd-syncer",condition="auth"}
+            and on (job, instance) etcd_syncer_auth_held{job="etcd-syncer"} > 0
+            or etcd_syncer_condition{job="etcd-syncer",condition="history"}
+            and on (job, instance) etcd_syncer_history_problem{job="etcd-syncer"} == 1
+          )
+          unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase=~"starting|seating|bootstrapping|catching-up|stalled"} == 1
+          unless on (job, instance) etcd_syncer_condition{job="etcd-syncer",condition="old_source"}
         for: 15m
         labels: { severity: warning }
         annotations:

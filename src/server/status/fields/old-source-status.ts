@@ -26,6 +26,9 @@ export interface OldSourceStatus {
   readonly last_client_write_at?: string | undefined;
   /** The same for the promoted cluster, within five seconds. Deletions do not count. */
   readonly promoted_last_client_write_at?: string | undefined;
+  /** For each of the two: when a later write was found, made while etcd-syncer was not watching. */
+  readonly undated_write_before?: string | undefined;
+  readonly promoted_undated_write_before?: string | undefined;
   /** The age of `state`. */
   readonly seconds?: number | undefined;
   /** Absent until the old source has responded, and with ZooKeeper. */

@@ -1,74 +1,40 @@
 import { formatEntries } from '../../../base/util/units.ts';
 import { capitalize } from '../fields/assessment.ts';
-import { hasOutcome } from '../text/failback-text.ts';
 import { hasLostSource } from '../figures.ts';
-import type { ClusterOverview, Overview } from './types.ts';
-import { askActive, isSwitchingOver, isUndoing, type Situation } from '../situation.ts';
+import { isUndoing, type Situation } from '../situation.ts';
 import type { ConditionName, Status } from '../status.ts';
+import type { Overview } from './types.ts';
 
-/*
- * Predicts `promote --accept-loss`. "No" means that one of its blockers holds: see `findBlockers` in
- * mirror/promote/verdict.ts, and replica/promote/failover-blocker.ts. Pure.
- */
+/* Words the answer in `status.failover`, and adds what a failover would cost. It decides nothing. Pure. */
 
 type Failover = Overview['failover'];
 
 /** The answer has its own words for these, or they do not affect a failover. */
-const COVERED: readonly ConditionName[] = ['source', 'lag', 'forwarding', 'takeover'];
+const COVERED: readonly ConditionName[] = ['source', 'lag', 'forwarding', 'takeover', 'history'];
 const DRY_RUN = '`etcd-syncer promote --accept-loss --dry-run` finds out.';
 const FAIL_OVER =
   'If the source is lost, keep clients away from it, and run `etcd-syncer promote --accept-loss`.';
 
-export function assessFailover(
-  status: Status,
-  situation: Situation,
-  standby: ClusterOverview,
-): Failover {
-  const { phase, ha, source, stall, switchover } = status;
-  if (switchover?.failback !== undefined && !hasOutcome(switchover.failback))
-    return no('There is no standby until the failback is complete.');
-  if (situation === 'promoted') return no('The primary has no standby to fail over to.');
-  if (situation === 'superseded') return unknown('Ask the process that replicates now.');
-  if (isSwitchingOver(status)) return no('A switchover has to end first.');
-  if (phase === 'promoting')
-    return no(
-      status.promotion?.rehearsal
-        ? 'A rehearsal is just starting.'
-        : 'A promotion is already in progress.',
-    );
-  if (isUndoing(status)) return unknown(`A promotion is being undone. ${DRY_RUN}`);
-  if (phase === 'standby' && ha?.writer !== undefined) return unknown(askActive(status));
-  if (status.adoption !== undefined) return no('The standby is being adopted, and has no data.');
-  if (phase === 'standby' || (situation !== 'rehearsing' && source.cluster_id === '0'))
-    return unknown(`This instance is not replicating. ${DRY_RUN} ${FAIL_OVER}`);
-  const blocker = findBlocker(status, situation, standby);
-  if (blocker !== undefined) return no(`${capitalize(blocker)}.`);
-  if (situation === 'rehearsing' && !standby.members.some(({ state }) => state === 'up'))
-    return unknown(`The standby has not been seen to respond. ${DRY_RUN}`);
-  if (stall !== undefined && stall.side !== 'source')
-    return unknown(`Replication has stalled. ${DRY_RUN}`);
-  return describeOutcome(status, situation);
+export function describeFailover(status: Status, situation: Situation): Failover {
+  const { failover } = status;
+  if (failover === undefined) return unknown(DRY_RUN);
+  if (failover.answer !== 'yes') {
+    const reason = `${capitalize(failover.reason)}.`;
+    if (failover.answer === 'no') return no(reason);
+    if (situation === 'superseded') return unknown(reason);
+    return unknown([reason, DRY_RUN, ...(lacksSource(status) ? [FAIL_OVER] : [])].join(' '));
+  }
+  if (failover.via === undefined) return describeOutcome(status, situation);
+  const { url, ...summary } = failover.via;
+  const detail = `This instance would forward it to the one at ${url}, whose status has the details.`;
+  return { answer: 'yes', ...summary, detail };
 }
 
-function findBlocker(
-  { destination, positions, replica, rehearsal, phase }: Status,
-  situation: Situation,
-  { members }: ClusterOverview,
-): string | undefined {
-  if (replica !== undefined) return replica.failover_blocker;
-  if (rehearsal?.lacks_base) return 'this instance has no snapshot of the primary yet';
-  // Nothing is written to the standby during a rehearsal, so only the polls notice an outage.
-  const voters = members.filter(({ role }) => role !== 'learner');
-  const down = voters.filter(({ state }) => state === 'down');
-  if (down.length > 0 && 2 * down.length >= voters.length)
-    return "too few of the standby's members respond";
-  if (situation === 'rehearsing') return undefined;
-  if (destination.blocked) return 'the standby is not accepting writes';
-  if (!destination.consistent || positions.confirmed === 0)
-    return phase === 'replicating'
-      ? 'a large transaction is only partly applied, which normally takes a moment'
-      : 'the standby does not have a complete copy yet';
-  return undefined;
+/** Also true if the source has not responded since the start. */
+function lacksSource(status: Status): boolean {
+  const { phase, ha, source } = status;
+  if (phase === 'standby') return ha?.writer === undefined;
+  return hasLostSource(status) || source.cluster_id === '0';
 }
 
 /** A failover that is not blocked may still take longer, lose writes, or leave clients worse off. */
@@ -97,17 +63,19 @@ function describeOutcome(status: Status, situation: Situation): Failover {
   const delay =
     situation === 'rehearsing'
       ? "It would first discard the rehearsal's writes, and apply the primary's since then."
-      : isUnmet('lag') &&
-        lag.entries > 0 &&
-        positions.confirmed > 0 &&
-        `It would first apply the backlog of ${formatEntries(lag.entries)}.`;
+      : isUndoing(status)
+        ? 'It would first end the undo.'
+        : isUnmet('lag') &&
+          lag.entries > 0 &&
+          positions.confirmed > 0 &&
+          `It would first apply the backlog of ${formatEntries(lag.entries)}.`;
   const parts = [
     delay,
     isMissingWrites || isUnmet('source')
       ? `Any writes to the primary ${since} may be lost.`
       : 'Only writes that have not reached etcd-syncer would be lost.',
     ...risks.map(({ evidence }) => `${capitalize(evidence)}.`),
-    hasLostSource(status) && FAIL_OVER,
+    lacksSource(status) && FAIL_OVER,
   ];
   const detail = parts.filter(Boolean).join(' ');
   const isGood = verdict?.state === 'good' && risks.length === 0;

@@ -1,15 +1,15 @@
 import type { Configuration } from '../../../base/model/configuration.ts';
 import { formatEntries, formatSeconds } from '../../../base/util/units.ts';
-import { LAG_WARNING_SECONDS } from '../verdict/conditions.ts';
-import { configurationIn, hasLostSource, isLagKnown } from '../figures.ts';
 import { findOldSourceProblem, OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
-import { describeClusters } from './clusters.ts';
-import { assessFailover } from './failover.ts';
-import type { ClusterOverview, ClusterSide, LinkOverview, Overview } from './types.ts';
+import { configurationIn, hasLostSource, isLagKnown } from '../figures.ts';
 import { fallbackPaths } from '../paths.ts';
-import { inRoles, termFor, withMemberNames } from '../text/role-terms.ts';
 import { askActive, isUndoing, type Situation, situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
+import { inRoles, termFor, withMemberNames } from '../text/role-terms.ts';
+import { LAG_WARNING_SECONDS } from '../verdict/conditions.ts';
+import { describeClusters } from './clusters.ts';
+import { describeFailover } from './failover.ts';
+import type { ClusterOverview, ClusterSide, LinkOverview, Overview } from './types.ts';
 
 /*
  * Answers three questions from a status: which cluster is the primary, as of when the standby has
@@ -30,11 +30,11 @@ const READS: Readonly<Record<Configuration, string>> = {
 export function overviewOf(status: Status, nowMs: number): Overview {
   const situation = situationOf(status);
   const clusters = describeClusters(status, situation);
-  const { source, destination } = clusters;
+  const { source } = clusters;
   const reword = (text: string): string =>
     withMemberNames(inRoles(text, source), status.member_lists);
   const data = describeData(status, situation, nowMs);
-  const failover = assessFailover(status, situation, destination);
+  const failover = describeFailover(status, situation);
   return {
     primary: findPrimary(status, situation, clusters, nowMs),
     standby_data: { ...data, detail: reword(data.detail) },

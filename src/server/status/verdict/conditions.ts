@@ -10,12 +10,12 @@ import { CLOSED } from '../../../clusters/primary/record.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
 import { describeChangedKeys } from '../fields/audit-status.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
-import { configurationIn, hasLearner, hasLostSource, isConnected, isSilent } from '../figures.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
   RECENT_WRITE_MS,
 } from '../fields/old-source-status.ts';
+import { configurationIn, hasLearner, hasLostSource, isConnected, isSilent } from '../figures.ts';
 import type { Condition, ConditionName, Status } from '../status.ts';
 import { recentRollback } from './switchover-verdict.ts';
 
@@ -59,11 +59,21 @@ const REPLICATING: Checks = {
   revisions: checkRevisions,
   version: checkVersion,
   promotion: checkPromotionNeeds,
+  history: checkHistory,
   // Last, because one held change is routine: root's password is never copied automatically.
   auth: checkAuth,
 };
-const PASSIVE: Checks = { takeover: checkTakeover, promotion: checkPromotionNeeds };
-const REHEARSING: Checks = { source: checkSource, promotion: checkPromotionNeeds };
+const PASSIVE: Checks = {
+  takeover: checkTakeover,
+  promotion: checkPromotionNeeds,
+  history: checkHistory,
+};
+const REHEARSING: Checks = {
+  source: checkSource,
+  destination: checkRehearsingStandby,
+  promotion: checkPromotionNeeds,
+  history: checkHistory,
+};
 const PROMOTED: Checks = { old_source: checkOldSource, promotion: checkPromotionResult };
 
 /** Returns every finding, in order of importance. The last one of each condition may be met. */
@@ -113,7 +123,7 @@ function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
   const absent = replica?.members.find(({ state }) => state !== 'following');
   const others = [...KEY_PROBLEMS, ...FORWARDING_PROBLEMS, absent && 'STANDBY_NOT_APPLYING'];
   const rollback = recentRollback(status.switchover, nowMs);
-  return [
+  const faults = [
     destination.blocked && unmet('the destination is not accepting writes'),
     replica === undefined &&
       !destination.consistent &&
@@ -125,12 +135,27 @@ function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
       ),
     ...problemsOf(status, code => !others.includes(code)),
     rollback && unmet(rollback.text, rollback.action),
+  ].filter(Boolean);
+  return [
+    ...faults,
+    faults.length === 0 && findRefusal(status),
     met(
       replica
         ? 'every member applies the entries'
         : 'the destination accepts the replicated writes',
     ),
   ];
+}
+
+function checkRehearsingStandby(status: Status): ReturnType<Check> {
+  const { failover } = status;
+  if (failover?.answer === 'unknown') return [unknown(failover.reason)];
+  return [findRefusal(status) ?? met('a failover could end the rehearsal')];
+}
+
+function findRefusal({ failover }: Status): Finding | undefined {
+  if (failover?.answer !== 'no') return undefined;
+  return { ...unmet(`a failover would not work: ${failover.reason}`), code: failover.code };
 }
 
 function checkLag(status: Status): ReturnType<Check> {
@@ -247,6 +272,13 @@ function checkPromotionNeeds(status: Status): ReturnType<Check> {
 
 function findRecordProblem({ primary_record }: Status): Finding | undefined {
   return primary_record?.problem === undefined ? undefined : unmet(primary_record.problem);
+}
+
+function checkHistory({ history }: Status): ReturnType<Check> {
+  if (history === undefined) return [];
+  if (history.problem === undefined) return [met('the history reports no problem')];
+  const action = 'See EtcdSyncerHistoryIncomplete in docs/runbooks.md.';
+  return [unmet(`the history is incomplete: ${history.problem}`, action)];
 }
 
 function checkAuth({ auth_held, replica, zookeeper }: Status): ReturnType<Check> {

@@ -12,13 +12,17 @@ import {
   formatSeconds,
 } from '../../../base/util/units.ts';
 import { type Assessment, capitalize, type Verdict } from '../fields/assessment.ts';
-import { describeBacklog, findingsOf, LAG_WARNING_SECONDS } from './conditions.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
-import { hasOutcome } from '../text/failback-text.ts';
-import { configurationIn, isConnected, isSilent } from '../figures.ts';
 import type { TakeoverBlocker } from '../fields/ha-status.ts';
 import type { Phase } from '../fields/phase.ts';
 import { describeBytes, describeCount } from '../fields/phase.ts';
+import { isRehearsalOpen } from '../fields/rehearsal-status.ts';
+import { configurationIn, isConnected, isSilent } from '../figures.ts';
+import { describeStall } from '../progress/stall.ts';
+import type { SnapshotProgress, Status } from '../status.ts';
+import { hasOutcome } from '../text/failback-text.ts';
+import { activeSwitchover } from '../text/switchover-text.ts';
+import { describeBacklog, findingsOf, LAG_WARNING_SECONDS } from './conditions.ts';
 import {
   assessFailback,
   assessOldSource,
@@ -27,10 +31,6 @@ import {
   assessRehearsal,
   assessUndo,
 } from './promotion-verdict.ts';
-import { isRehearsalOpen } from '../fields/rehearsal-status.ts';
-import { describeStall } from '../progress/stall.ts';
-import type { SnapshotProgress, Status } from '../status.ts';
-import { activeSwitchover } from '../text/switchover-text.ts';
 import { assessSwitchover } from './switchover-verdict.ts';
 
 /*
@@ -270,21 +270,21 @@ function findFault(status: Status): Fault | undefined {
   return { kind: 'stalled', ...stall, text: describeStall(stall), action };
 }
 
-/** The destination is not written to, so only the polls of its members notice an outage. */
+/** The destination is not written to, so only the failover's checks notice an outage. */
 function rehearsalFault(status: Status): Fault | undefined {
-  if (!status.log_full) return sourceFault(status) ?? quorumFault(status);
+  if (!status.log_full) return sourceFault(status) ?? failoverFault(status);
   return logFullFault('A rehearsal holds replication back', configurationIn(status));
 }
 
-function quorumFault({ member_lists }: Status): Fault | undefined {
-  const voters = member_lists?.destination.members.filter(({ is_learner }) => !is_learner) ?? [];
-  const down = voters.filter(({ responds }) => responds === false);
-  if (down.length === 0 || 2 * down.length < voters.length) return undefined;
+function failoverFault({ failover, rehearsal }: Status): Fault | undefined {
+  if (failover?.answer !== 'no' || rehearsal?.lacks_base) return undefined;
+  const { reason, code } = failover;
   return {
-    kind: 'no quorum',
-    side: 'destination',
-    text: "Too few of the standby's members respond: a failover would not work",
-    action: 'Check the destination: `etcdctl --endpoints=DESTINATION endpoint status --cluster`.',
+    kind: 'no failover',
+    side: code === 'DATA_DIR' ? 'here' : 'destination',
+    text: `A real failover would not work: ${reason}`,
+    ...(code && { code }),
+    action: 'Correct that, and confirm with `etcd-syncer promote --accept-loss --dry-run`.',
   };
 }
 

@@ -1,0 +1,97 @@
+import { SyncerError } from '../base/errors/errors.ts';
+import { destinationCluster } from '../clusters/cluster.ts';
+import type { Context } from '../config/context.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import type { PromotionIssue } from '../server/promotion/types.ts';
+import {
+  blockedBy,
+  CAN_FAIL_OVER,
+  type FailoverStatus,
+  undecided,
+} from '../server/status/fields/failover-status.ts';
+import { Poll } from '../server/status/probes/poll.ts';
+import { requireRoomForRecords } from '../storage/data-dir/write-check.ts';
+import type { Pipeline } from './pipeline/pipeline.ts';
+import { findAlarm, isCompleteCopy, readStandby } from './promote/standby-facts.ts';
+import { findFailoverBlocker } from './promote/verdict.ts';
+
+const POLL_MS = 3_000;
+
+interface OutlookHost {
+  readonly pipeline: () => Pipeline | undefined;
+  /** Names the role while the standby has to be read, because nothing is written to it. */
+  readonly idleRole: () => string | undefined;
+  /** Why a request for a failover would not be admitted. */
+  readonly refusal: () => SyncerError | undefined;
+}
+
+/** Puts a failover's own questions ahead of time, for /status. */
+export class FailoverOutlook {
+  readonly #context: Context;
+  readonly #host: OutlookHost;
+  readonly #poll: Poll<FailoverStatus>;
+  /** Kept between polls, because each login costs the standby a password hash. */
+  #client: EtcdClient | undefined;
+
+  constructor(context: Context, host: OutlookHost) {
+    this.#context = context;
+    this.#host = host;
+    this.#poll = new Poll({
+      subject: host.idleRole,
+      read: () => this.#inspect(),
+      release: () => {
+        this.#client?.close();
+        this.#client = undefined;
+      },
+      intervalMs: POLL_MS,
+    });
+  }
+
+  get status(): FailoverStatus {
+    const pipeline = this.#host.pipeline();
+    if (pipeline?.isWriting) return answerWhileWriting(pipeline);
+    const { value, error } = this.#poll.result ?? {};
+    if (error !== undefined) return blockedBy(error);
+    if (value === undefined) return undecided('the standby has not been checked yet');
+    const refusal = value.answer === 'yes' ? this.#host.refusal() : undefined;
+    return refusal === undefined ? value : blockedBy(refusal);
+  }
+
+  start(): AsyncDisposable {
+    return this.#poll.start();
+  }
+
+  async #inspect(): Promise<FailoverStatus> {
+    const { config } = this.#context;
+    const sourceId = await config.dataDir.clusterId();
+    if (sourceId === undefined)
+      throw new SyncerError('PROMOTE_INCONSISTENT', 'this instance has no data of the source yet');
+    await requireRoomForRecords(config.dataDir.path);
+    this.#client ??= await destinationCluster(this.#context).connect();
+    const client = this.#client;
+    const alarm = await findAlarm(client, config.checkpointPrefix);
+    if (alarm !== undefined) return answerTo(alarm);
+    const checkpoint = await readStandby(client, keyFilterOf(config), sourceId);
+    const isConsistent = isCompleteCopy(checkpoint, checkpoint.index);
+    return answerTo(findFailoverBlocker({ isConsistent }));
+  }
+}
+
+/** Each write proves the checkpoint and the standby's quorum, however few members are reachable. */
+function answerWhileWriting({
+  isBlocked,
+  destination,
+  confirmed,
+  phase,
+}: Pipeline): FailoverStatus {
+  const { consistent } = destination.writer;
+  if (isBlocked) return blockedBy({ message: 'the standby is not accepting writes' });
+  if (!consistent && phase === 'replicating')
+    return undecided('a large transaction is only partly applied, which normally takes a moment');
+  return answerTo(findFailoverBlocker({ isConsistent: consistent && confirmed > 0 }));
+}
+
+function answerTo(blocker: PromotionIssue | undefined): FailoverStatus {
+  return blocker ? blockedBy({ code: blocker.code, message: blocker.text }) : CAN_FAIL_OVER;
+}
