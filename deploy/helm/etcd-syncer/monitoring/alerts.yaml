@@ -368,7 +368,7 @@ groups:
             or etcd_syncer_condition{job="etcd-syncer",condition="history"}
             and on (job, instance) etcd_syncer_history_problem{job="etcd-syncer"} == 1
           )
-          unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase=~"starting|seating|bootstrapping|catching-up|stalled"} == 1
+          unless on (job, instance) etcd_syncer_phase{job="etcd-syncer",phase=~"starting|seating|bootstrapping|catching-up|stalled|promoted"} == 1
           unless on (job, instance) etcd_syncer_condition{job="etcd-syncer",condition="old_source"}
         for: 15m
         labels: { severity: warning }
