@@ -4,6 +4,8 @@ import type { Checkpoint } from '../checkpoint/types.ts';
 import { isActive, readClusterCheckpoints } from '../checkpoint/upstream.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
+import { type ClusterView, decidePrimary, unseen } from '../clusters/primary/decide.ts';
+import { readClusterView } from '../clusters/primary/read.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
@@ -37,6 +39,8 @@ export interface ClusterFacts {
   readonly checkpoints: readonly Checkpoint[];
   /** True if `promote --standby-only` has promoted it in replica mode. */
   readonly hasPromotionKey: boolean;
+  /** Its primary records, in replica mode, if the user may read them. */
+  readonly view?: ClusterView | undefined;
 }
 
 export interface LiveCluster extends ClusterFacts {
@@ -125,7 +129,12 @@ async function findPrimary(
 ): Promise<Side | undefined> {
   const facts = factsOf(destination);
   if (config.mode === 'replica') {
-    if (facts?.hasPromotionKey) return 'destination';
+    // This data directory may have missed a promotion, or its undo.
+    const atSource = factsOf(source)?.view ?? unseen(sourceId);
+    const decision = facts?.view && decidePrimary({ source: atSource, destination: facts.view });
+    if (facts?.hasPromotionKey || decision?.primary === 'destination') return 'destination';
+    if (facts?.view?.follows.some(({ state }) => state !== 'promoting') && decision?.record)
+      return 'source';
     if (isRehearsing((await switchoverFile(config.dataDir).read())?.undo)) return 'source';
     if (await isMarkedPromoted(config.dataDir)) return 'destination';
     // A standby has no leader while etcd-syncer is down.
@@ -207,6 +216,10 @@ async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFac
     memberIds: members.map(({ ID }) => toId(ID)),
     revision: own?.revision,
     checkpoints: own?.checkpoints ?? [],
+    view:
+      own && config.mode === 'replica'
+        ? await readClusterView(client, config.checkpointPrefix)
+        : undefined,
     hasPromotionKey: promotion != null && !decodePromotionKey(promotion).isRehearsal,
   };
 }

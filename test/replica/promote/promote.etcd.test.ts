@@ -34,7 +34,8 @@ describe.concurrent.each([1, 3])('a standby of %i members', size => {
     expect(`${stdout}${stderr}`).toContain('no writes were lost');
     expect(await pair.ctl(['put', 'b', '2'])).toBe('OK\n');
     expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('1\n');
-    expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBe(revision + 1);
+    // The primary record has taken one revision.
+    expect((await pair.hashOf(pair.members[0]?.clientUrl ?? '')).revision).toBe(revision + 2);
     expect(await pair.ctl(['lease', 'list'])).toContain(lease);
     expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(size);
     expect(await pair.source.etcdctl(['member', 'list'])).not.toContain('learner=true');
@@ -125,7 +126,9 @@ test('promotion with a dead source requires --accept-loss', async () => {
   const after = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
   expect(after.revision).toBeGreaterThan(revision + 1_000);
   await expect(pair.ctl(['get', 'a', `--rev=${revision + 1}`])).rejects.toThrow('compacted');
-  expect(await pair.ctl(['get', '', '--prefix', '--keys-only'])).toBe('a\n\nb\n\n');
+  expect(await pair.ctl(['get', '', '--prefix', '--keys-only'])).toMatch(
+    /^__etcd_syncer__\/primary\/.*\n\na\n\nb\n\n$/,
+  );
 });
 
 test('a client that still writes to the source blocks a switchover, and a failover reuses none of its revisions', async () => {

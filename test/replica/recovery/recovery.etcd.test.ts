@@ -52,7 +52,9 @@ async function failBack(pair: ReplicaPair, syncer: Syncer): Promise<string[]> {
   const { dataDir } = syncer;
   await succeed('failback', '--yes', `--data-dir=${dataDir}`);
   await untilAllEqual(pair);
-  expect(await pair.ctl(['get', '--prefix', '__etcd_syncer__/'])).toBe('');
+  expect(await pair.ctl(['get', '--prefix', '__etcd_syncer__/'])).toMatch(
+    /^__etcd_syncer__\/primary\/.*\n.*\n$/,
+  );
   const folder = readdirSync(dataDir).find(name => name.startsWith('failback-')) ?? '';
   const lines = readFileSync(join(dataDir, folder, 'changes.jsonl'), 'utf8')
     .trim()
