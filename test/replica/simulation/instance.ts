@@ -46,6 +46,8 @@ export class Instance extends Host {
   afterPromote = true;
   /** True while the operator keeps the service stopped. */
   isDisabled = false;
+  /** True while the operator manages the pair without this host. */
+  isAbsent = false;
   /** Why it last exited, until the operator has acted on that. */
   exitError: SyncerError | undefined;
   readonly #world: World;

@@ -1,5 +1,6 @@
 import { toSyncerError } from '../../../src/base/errors/errors.ts';
 import { call } from '../../../src/base/http/client.ts';
+import type { SuggestedCommand } from '../../kit/suggested-commands.ts';
 import { ADMIN_TOKEN } from './edge/unused.ts';
 import { writesOf } from './etcd/applied-state.ts';
 import { type Instance, recordOn } from './instance.ts';
@@ -22,9 +23,14 @@ export class Operator {
     this.#world = world;
   }
 
+  get instances(): readonly Instance[] {
+    return this.#world.instances.filter(({ isAbsent }) => !isAbsent);
+  }
+
   /** The active instance or, if there is none, any. */
   get active(): Instance {
-    const { instances, dice } = this.#world;
+    const { instances } = this;
+    const { dice } = this.#world;
     const active = instances.filter(
       ({ status }) => status && (status.ha?.role ?? 'writer') === 'writer',
     );
@@ -33,7 +39,7 @@ export class Operator {
 
   /** True while a data directory records an unfinished operation, or a rehearsal. */
   get isBusy(): boolean {
-    const records = this.#world.instances.map(({ disk }) => recordOn(disk));
+    const records = this.instances.map(({ disk }) => recordOn(disk));
     return records.some(({ pending, failback, undo }) => pending ?? failback ?? undo?.promotion);
   }
 
@@ -71,6 +77,12 @@ export class Operator {
     const refusal = await this.#request(instance, 'failback', body);
     if (!refusal?.includes('pass --common-revision')) return refusal === undefined;
     return await this.#post(instance, 'failback', { ...body, common_revision: 0 });
+  }
+
+  obey(instance: Instance, command: SuggestedCommand): Promise<boolean> {
+    this.#world.note(`suggested: ${command}`, instance);
+    if (command === 'failback') return this.failBack(instance);
+    return command === 'promote --undo' ? this.undo(instance) : this.failOver(instance);
   }
 
   /** Waits until one cluster follows the other, and fails back if the standby has been promoted. */
@@ -118,7 +130,8 @@ export class Operator {
   }
 
   async #failBackIfPromoted(): Promise<void> {
-    const { instances, dice } = this.#world;
+    const { instances } = this;
+    const { dice } = this.#world;
     if (instances.some(({ disk }) => recordOn(disk).failback)) return;
     const promoted = instances.filter(({ status }) => status?.phase === 'promoted');
     const isOpen = instances.some(({ disk }) => recordOn(disk).undo?.promotion);
@@ -138,7 +151,7 @@ export class Operator {
   }
 
   #findProblem(): string | undefined {
-    const { instances, members, invariants } = this.#world;
+    const { members, invariants } = this.#world;
     for (const { name, isUp, cluster, membership } of members) {
       const isSource = cluster === invariants.primary;
       const { length: real } = cluster.members;
@@ -153,7 +166,7 @@ export class Operator {
         return `${name} lists ${voters.length} voters and ${learners.length} learners`;
     }
     if (this.isBusy) return 'an operation is unfinished';
-    for (const instance of instances) {
+    for (const instance of this.instances) {
       if (!instance.isReady) return `${instance.name} is not ready`;
       const { verdict, promotion } = instance.status ?? {};
       if (verdict?.state === 'bad') return `${instance.name} reports: ${verdict.text}`;

@@ -9,7 +9,8 @@ const STEPS = ['adopting', 'fencing', 'saving', 'seeding'];
 
 /** Returns false if the faults have kept it from beginning. */
 export async function rehearse({ world, operator }: Stage): Promise<boolean> {
-  const { dice, invariants, instances } = world;
+  const { dice, invariants } = world;
+  const { instances } = operator;
   const standby = world.otherThan(invariants.primary);
   const isOpen = (): boolean => instances.some(({ disk }) => recordOn(disk).undo?.promotion);
   world.unused = standby;
@@ -29,14 +30,16 @@ export async function failOverInRehearsal(stage: Stage): Promise<void> {
   const { world, operator, faults } = stage;
   const { dice, invariants } = world;
   if (!(await rehearse(stage))) return;
-  if (dice.chance(0.5)) {
-    const event = `after undo ${dice.pick(STEPS)}`;
-    const before = world.countOf(event);
-    void operator.undo(operator.active);
-    await world.until(() => world.countOf(event) > before, 10_000, 5);
-  }
+  if (dice.chance(0.5)) await undoUpToSomeStep(stage);
   for (const member of invariants.primary.members) faults.crashMember(member, 25_000);
   for (let attempt = 0; attempt < 6 && !(await operator.failOver()); attempt += 1)
     await world.sleep(500);
   await world.sleep(5_000);
+}
+
+export async function undoUpToSomeStep({ world, operator }: Stage): Promise<void> {
+  const event = `after undo ${world.dice.pick(STEPS)}`;
+  const before = world.countOf(event);
+  void operator.undo(operator.active);
+  await world.until(() => world.countOf(event) > before, 10_000, 5);
 }

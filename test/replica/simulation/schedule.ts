@@ -15,6 +15,7 @@ import {
 import { RELEASE, runDisturbed, STANDBY_ONLY } from './recovery.ts';
 import { failOverInRehearsal, rehearse } from './rehearsal.ts';
 import { promoteWhileResizing, resizeBoth } from './resize.ts';
+import { SLEEP_POINTS, sleepThroughOperations } from './sleeper.ts';
 import type { Cluster, World } from './world.ts';
 
 /** How long an operation may take before the faults are stopped. */
@@ -77,6 +78,7 @@ export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>>
     stage.operator.undoesPromotions = true;
     await failOver(stage);
   },
+  'sleeping instance': stage => sleepThroughOperations(stage, stage.world.dice.pick(SLEEP_POINTS)),
   takeover: async ({ world, operator, faults }: Stage): Promise<void> => {
     const fault = world.dice.pick(['kill', 'power loss', 'stop', 'freeze'] as const);
     faults.disable(operator.active, fault, 1_500 + world.dice.roll(3_000));

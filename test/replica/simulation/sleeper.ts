@@ -1,0 +1,83 @@
+import assert from 'node:assert';
+import { suggestedCommands } from '../../kit/suggested-commands.ts';
+import { writesOf } from './etcd/applied-state.ts';
+import type { Instance } from './instance.ts';
+import { RECOVERY_MS } from './operator.ts';
+import { rehearse, undoUpToSomeStep } from './rehearsal.ts';
+import type { Stage } from './schedule.ts';
+import type { Cluster } from './world.ts';
+
+/** Long enough for a takeover, and for any operation that the instance begins. */
+const ALONE_MS = 15_000;
+
+export const SLEEP_POINTS = ['rehearsal', 'undo', 'failover', 'replication'] as const;
+type SleepPoint = (typeof SLEEP_POINTS)[number];
+
+/**
+ * One of two instances is down while the other takes the pair through several operations. It returns
+ * alone, and the operator runs a command that its status suggests. The primary must keep its data.
+ */
+export async function sleepThroughOperations(stage: Stage, point: SleepPoint): Promise<void> {
+  const { world, operator, faults } = stage;
+  const { dice, instances, invariants } = world;
+  faults.stop();
+  await operator.converge();
+  await reach(stage, point);
+  const [sleeper, other] = dice.shuffled(instances);
+  assert(sleeper && other, 'it needs two instances');
+  world.note(`asleep during ${point}`, sleeper);
+  setAbsent(sleeper, true);
+  // A failback needs every instance.
+  operator.undoesPromotions = true;
+  await operator.converge();
+  if (dice.chance(0.3)) {
+    await reach(stage, dice.pick(['rehearsal', 'failover'] as const));
+    operator.undoesPromotions = true;
+    await operator.converge();
+  }
+  await reach(stage, dice.pick(['failover', 'failover', 'rehearsal', 'replication'] as const));
+  const { primary } = invariants;
+  const key = await writeAt(stage, primary);
+
+  setAbsent(other, true);
+  invariants.allowsRefusals = true;
+  setAbsent(sleeper, false);
+  await world.sleep(ALONE_MS);
+  const { status } = sleeper;
+  const commands = suggestedCommands(status);
+  if (commands.length > 0) await operator.obey(sleeper, dice.pick(commands));
+  await world.sleep(ALONE_MS);
+  assert(hasKey(primary, key), `${sleeper.name} has rolled the primary back`);
+  await writeAt(stage, primary);
+  if (point === 'rehearsal' || point === 'undo')
+    assert(status?.phase !== 'rehearsing', `${sleeper.name} reports a rehearsal that has ended`);
+  setAbsent(other, false);
+}
+
+async function reach(stage: Stage, point: SleepPoint): Promise<void> {
+  const { world, operator } = stage;
+  if (point === 'rehearsal' || point === 'undo') assert(await rehearse(stage), 'no rehearsal');
+  if (point === 'undo') await undoUpToSomeStep(stage);
+  if (point !== 'failover') return;
+  const isPromoted = (): boolean =>
+    operator.instances.every(({ status }) => status?.phase === 'promoted');
+  assert((await operator.failOver()) && (await world.until(isPromoted, RECOVERY_MS)), 'no failover');
+  await world.sleep(3_000);
+}
+
+function setAbsent(instance: Instance, isAbsent: boolean): void {
+  instance.isDisabled = instance.isAbsent = isAbsent;
+  if (!isAbsent) instance.start();
+  else if (instance.isUp) instance.crash();
+}
+
+/** Returns the key, once every member has it. */
+async function writeAt({ world }: Stage, cluster: Cluster): Promise<string> {
+  const key = world.write(world.dice.pick(cluster.members));
+  assert(await world.until(() => hasKey(cluster, key), 5_000), 'the primary accepts no write');
+  return key;
+}
+
+function hasKey({ members }: Cluster, key: string): boolean {
+  return members.every(({ state }) => writesOf(state).some(write => write.key === key));
+}
