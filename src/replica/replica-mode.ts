@@ -11,6 +11,7 @@ import { Controller } from './control/controller.ts';
 import { FailbackRequests } from './control/failback-requests.ts';
 import { FailoverOutlook } from './control/failover-outlook.ts';
 import { findOldSource } from './control/find-old-source.ts';
+import { PromotionReview } from './control/promotion-review.ts';
 import { SwitchoverRequests } from './control/switchover-requests.ts';
 import { UndoRequests } from './control/undo-requests.ts';
 import { type ProcessRole, roleOf } from './core/role.ts';
@@ -40,6 +41,7 @@ export class ReplicaMode implements Mode {
   readonly #undos: UndoRequests;
   readonly #outlook: FailoverOutlook;
   readonly #oldSource: OldSourceMonitor;
+  readonly #review: PromotionReview;
   readonly #leader: LeaderProbe;
 
   constructor(context: ModeContext) {
@@ -51,6 +53,7 @@ export class ReplicaMode implements Mode {
     this.#undos = new UndoRequests(context, controller);
     this.#outlook = new FailoverOutlook(context, controller, this.#undos);
     this.#oldSource = new OldSourceMonitor(context.logger, () => findOldSource(controller));
+    this.#review = new PromotionReview(controller);
     this.#leader = new LeaderProbe(() =>
       STANDBY_ON_ITS_OWN.includes(roleOf(controller.state)) ? controller.store.current : undefined,
     );
@@ -103,6 +106,12 @@ export class ReplicaMode implements Mode {
       undo: operations.undoStatus,
       switchover: this.#switchovers.status,
       old_source: this.#oldSource.status,
+      outdated: rehearsals.outdated ?? this.#review.outdated,
+      ...(rehearsals.outdated !== undefined && {
+        phase: 'stopped',
+        rehearsal: undefined,
+        undo: undefined,
+      }),
     };
   }
 
@@ -124,6 +133,7 @@ export class ReplicaMode implements Mode {
     await using _oldSource = this.#oldSource.start();
     await using _leader = this.#leader.start();
     await using _outlook = this.#outlook.start();
+    await using _review = this.#review.start();
     await this.#controller.run();
   }
 

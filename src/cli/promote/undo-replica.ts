@@ -5,12 +5,12 @@ import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import { describeUndoStep, type UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { Status } from '../../server/status/status.ts';
-import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import { configOf } from '../options/command-options.ts';
 import { follow, stepPrinter } from '../service/follow.ts';
-import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
+import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
 
 /** Planning contacts every member of both clusters, each with a timeout of its own. */
 const PLAN_TIMEOUT_MS = 120_000;
@@ -35,7 +35,10 @@ export async function undoReplica(flags: Record<string, unknown> & UndoFlags): P
   const method = {
     plan,
     carryOut: async () => {
-      const begun = await post(UNDO_PATHS.begin, { overwrite: plan?.standby_cluster_id });
+      const begun = await post(UNDO_PATHS.begin, {
+        overwrite: plan?.standby_cluster_id,
+        confirmed: plan?.unproven && flags.clusterId !== undefined,
+      });
       return await followUndo(running, begun as UndoStatus, signal);
     },
     follow: () =>

@@ -7,10 +7,10 @@ import type { SavedChanges } from '../../old-source/save.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import { RECENT_WRITE_MS } from '../../server/status/fields/old-source-status.ts';
 import type { Status } from '../../server/status/status.ts';
-import { printResult } from '../terminal/command-io.ts';
-import { confirm } from '../terminal/confirm.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { lastWriteLines } from '../failback/report.ts';
+import { printResult } from '../terminal/command-io.ts';
+import { confirm } from '../terminal/confirm.ts';
 
 /* `promote --undo`: the dialogue with the operator, which is the same in both modes. */
 
@@ -71,7 +71,9 @@ async function carryOut(
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun) return { outcome: 'ready', plan };
   const id = plan.standby_cluster_id;
-  if ((flags.clusterId?.toString(16) ?? (plan.rehearsal ? id : undefined)) !== id) {
+  if (
+    (flags.clusterId?.toString(16) ?? (plan.rehearsal && !plan.unproven ? id : undefined)) !== id
+  ) {
     const text = `clients may have moved to the promoted cluster. To discard their writes, confirm its ID with --cluster-id=${id}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }

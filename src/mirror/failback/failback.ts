@@ -5,6 +5,9 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Finding } from '../../base/errors/finding.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
+import { findObjection, guardOverwrite } from '../../clusters/overwrite/guard.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
@@ -64,6 +67,8 @@ export async function planFailback(
     return { ...plan, already_prepared: true };
   const blockers = await checkRoot(pair);
   if (blockers.length > 0) return { ...plan, blockers };
+  const objection = findObjection(await readEvidence(pair));
+  if (objection !== undefined) return { ...plan, blockers: [objection.reason] };
   const loops = await checkLoops(pair);
   if (loops.length > 0) return { ...plan, blockers: loops };
   // Throws if the checkpoint to be replaced is unreadable, as after a manual promotion.
@@ -103,9 +108,20 @@ export async function prepareOldSource(
   const saved = await save(pair, plan.common_revision ?? 0, signal);
   await unsavedWrites(pair, saved.revision).refuse();
   signal.throwIfAborted();
+  // The confirmation and the save may have taken long enough for an undo.
+  guardOverwrite(await readEvidence(pair), 'FAILBACK_FAILED');
   await removeOwnLearners(pair.forward.config, endedDirection(pair));
   await permitOverwrite(pair, saved.revision);
   return saved;
+}
+
+async function readEvidence({ old, promoted, forward }: Pair): Promise<FailbackEvidence> {
+  const { checkpointPrefix } = forward.config;
+  const [source, destination] = await Promise.all([
+    readClusterView(old.client, checkpointPrefix),
+    readClusterView(promoted.client, checkpointPrefix),
+  ]);
+  return { kind: 'failback', pair: { source, destination } };
 }
 
 async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Promise<SavedData> {

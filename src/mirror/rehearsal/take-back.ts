@@ -1,10 +1,11 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText } from '../../base/errors/errors.ts';
 import { type ByteString, prefixEnd, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { guardOverwrite } from '../../clusters/overwrite/guard.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -126,13 +127,13 @@ export async function findAddedNames(
 export async function takeBack(standby: PromotedStandby, added: AuthNames): Promise<void> {
   const { client, checkpoint: planned } = standby;
   const key = keyOf(standby);
+  if ((await readIfPromoted(standby)) === undefined) return;
   for (const name of added.users) await deleteNamed(client, 'UserDelete', name);
   for (const name of added.roles) await deleteNamed(client, 'RoleDelete', name);
   for (;;) {
-    const { checkpoint, version } = await readCheckpoint(client, key);
-    if (checkpoint !== undefined && checkpoint.promoted === undefined) return;
-    if (checkpoint?.promoted?.atMs !== planned.promoted.atMs)
-      throw new SyncerError('PROMOTE_UNDER_WAY', 'the standby has been promoted again meanwhile');
+    const found = await readIfPromoted(standby);
+    if (found === undefined) return;
+    const { checkpoint, version } = found;
     const txn = new Writer(1024);
     writeVersionCompare(txn, key, version);
     writePutOp(txn, key, encodeCheckpoint(withoutPromotion(checkpoint)), 0n);
@@ -155,6 +156,23 @@ export async function takeBack(standby: PromotedStandby, added: AuthNames): Prom
     if ((await client.txn(txn.finish())).succeeded)
       return primary && (await copyToSource(context, primary));
   }
+}
+
+/** Passes the guard, and returns the checkpoint that did; undefined if it has no promotion any more. */
+async function readIfPromoted(
+  standby: PromotedStandby,
+): Promise<{ checkpoint: Checkpoint; version: number } | undefined> {
+  const { atMs, isRehearsal = false } = standby.checkpoint.promoted;
+  const { checkpoint, version } = await readCheckpoint(standby.client, keyOf(standby));
+  const found = checkpoint?.promoted;
+  if (checkpoint !== undefined && found === undefined) return undefined;
+  const isSame = found?.atMs === atMs && (found.isRehearsal ?? false) === isRehearsal;
+  const other = found?.isRehearsal ? 'other-rehearsal' : 'other-promotion';
+  guardOverwrite(
+    { kind: 'undo', isRehearsal, mark: found && (isSame ? 'same' : other) },
+    'PROMOTE_UNDER_WAY',
+  );
+  return checkpoint && { checkpoint, version };
 }
 
 async function deleteNamed(client: EtcdClient, method: string, name: ByteString): Promise<void> {

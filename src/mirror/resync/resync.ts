@@ -13,11 +13,15 @@ import {
 } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
+import { guardOverwrite } from '../../clusters/overwrite/guard.ts';
+import type { Roles } from '../../clusters/primary/record.ts';
+import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { unlessDenied } from '../../old-source/probe.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
@@ -99,6 +103,10 @@ async function attemptResync(
   });
   const report = { ...plan, clusterId, sourceRevision };
   if (plan.next === undefined) return report;
+  const isFollowing = plan.before !== undefined;
+  const roles = { primary: atDestination.answeredBy, standby: clusterId };
+  const isPrimary = !isFollowing && (await isNamedPrimary(config, roles, client, source));
+  guardOverwrite({ kind: 'resync', isFollowing, isPrimary }, 'DEST_PROMOTED', isForced);
   if (plan.before?.clusterId !== clusterId)
     await sourceCluster(options).requireOneCluster({ isNew: true });
   if (plan.before === undefined)
@@ -131,6 +139,20 @@ async function applyNonemptyPolicy(
   const { onNonempty } = config;
   await neededSeeding(undefined, client, keyFilterOf(config), onNonempty);
   return onNonempty === 'merge' ? { ...next, keepsForeign: true } : next;
+}
+
+/** True if the destination's primary record gives the clusters these roles, and the source has no later one. */
+async function isNamedPrimary(
+  { checkpointPrefix }: Config,
+  roles: Roles,
+  destination: EtcdClient,
+  source: EtcdClient | undefined,
+): Promise<boolean> {
+  const readAt = (client: EtcdClient) => new PrimaryStore(client, checkpointPrefix, roles).read();
+  const record = await readAt(destination);
+  if (record?.primary !== roles.primary || record.isAtStandby) return false;
+  const atSource = source && (await unlessDenied(readAt(source)));
+  return record.epoch >= (atSource?.epoch ?? 0);
 }
 
 function versionOf(found: readonly ExistingCheckpoint[], clusterId: bigint): number {

@@ -1,21 +1,21 @@
 import { required } from '../../base/util/required.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type {
   FailbackStatus,
   SwitchoverAttempt,
 } from '../../server/status/fields/switchover-status.ts';
 import type { State } from '../core/role.ts';
 import type { SwitchoverProgress } from '../core/switchover.ts';
+import type { UndoStep } from '../core/undo.ts';
 import { type FailbackStep, FailbackSteps, wasFenced } from '../failback/steps.ts';
 import { Attempt } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
-import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
-import type { UndoStep } from '../core/undo.ts';
 import { UndoSteps } from '../rehearsal/steps.ts';
-import { isFailoverRequested } from './promoter.ts';
 import { type SwitchoverStep, SwitchoverSteps } from '../switchover/steps.ts';
+import { isFailoverRequested } from './promoter.ts';
 
 /** How long a stopping process keeps completing or rolling back a switchover. */
 const STOP_GRACE_MS = 10_000;
@@ -26,6 +26,8 @@ type UndoRun = Attempt<UndoStep, UndoSteps>;
 
 /** Runs the operations that the controller has admitted or resumed, and keeps the latest of each. */
 export class Operations {
+  /** The `startedMs` of an undo that was confirmed with --cluster-id. A restart must forget that. */
+  confirmedUndo: number | undefined;
   readonly #context: ModeContext;
   readonly #host: OperationHost;
   readonly #onFailed: (error: unknown) => void;
@@ -137,6 +139,7 @@ export class Operations {
       promotion: required(record.promotion, 'the promotion'),
       pending,
       folder: config.dataDir.failbackFolder(new Date(pending.startedMs)),
+      isConfirmed: this.confirmedUndo === pending.startedMs,
       isFailoverRequested: () => isFailoverRequested(promotions),
     };
     const undo = new Attempt<UndoStep, UndoSteps>(this.#context, {

@@ -1,6 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
+import { findObjection } from '../../clusters/overwrite/guard.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { UndoState } from '../core/undo.ts';
@@ -14,8 +15,8 @@ import {
   type UndoRecord,
 } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
+import { readUndoEvidence, undoTargetOf } from '../rehearsal/evidence.ts';
 import { isOwner, ownInstance } from '../rehearsal/owner.ts';
-import { isPromotedForGood } from '../rehearsal/plan.ts';
 import type { RecordWatcher } from './record-watcher.ts';
 
 const CHECK_MS = 250;
@@ -36,6 +37,7 @@ export class RehearsalKeeper {
   readonly #host: KeeperHost;
   /** Since when a rehearsal or an undo has had no owner that responds. */
   #orphanedMs: number | undefined;
+  #outdated: { readonly promotion: PromotionToUndo; readonly reason: string } | undefined;
 
   constructor(context: ModeContext, host: KeeperHost) {
     this.#context = context;
@@ -67,6 +69,13 @@ export class RehearsalKeeper {
     };
   }
 
+  /** How the standby contradicts the recorded rehearsal or undo, if it does. */
+  get outdated(): string | undefined {
+    return this.#outdated?.promotion === this.#record?.promotion
+      ? this.#outdated?.reason
+      : undefined;
+  }
+
   /** Runs until the signal is aborted. */
   start(signal: AbortSignal): void {
     repeat(() => this.#checkOwner(performance.now()), CHECK_MS, signal).catch(this.#host.fail);
@@ -95,19 +104,37 @@ export class RehearsalKeeper {
     await this.#host.records.settled();
   }
 
-  /** Ends a rehearsal whose data `promote --standby-only` has promoted meanwhile. */
+  /**
+   * Compares the record with the standby, and ends a rehearsal if that has become the primary. Any
+   * other contradiction is only reported: a guessed record could outrank the other instances' true one.
+   */
   async review(): Promise<void> {
     const { store, changeUndo } = this.#host.records;
+    const { logger } = this.#context;
     const before = this.#record;
-    if (before?.promotion === undefined || before.pending !== undefined) return;
-    const isPromoted = await isPromotedForGood(store.current, before.promotion).catch(error =>
-      this.#context.logger.debug({ reason: errorText(error) }, 'could not read the standby'),
+    const promotion = before?.promotion;
+    if (before === undefined || promotion === undefined) return;
+    const evidence = await readUndoEvidence(store.current, undoTargetOf(promotion, before)).catch(
+      error => void logger.debug({ reason: errorText(error) }, 'could not read the standby'),
     );
-    if (!isPromoted) return;
-    this.#context.logger.warn("the rehearsal's data has been promoted, which ends the rehearsal");
+    if (evidence === undefined) return;
+    const { state } = this;
+    const objection = findObjection(evidence);
+    const isContradicted = objection !== undefined && objection.kind !== 'unproven';
+    if (isContradicted && this.#record !== before) return await this.review();
+    // An owner that responds is about to send its record.
+    this.#outdated =
+      isContradicted && !state?.otherOwner ? { promotion, reason: objection.reason } : undefined;
+    if (objection?.kind !== 'primary' || state?.isOwnUndo) return;
+    logger.warn({ reason: objection.reason }, 'the rehearsal or undo has ended');
     const { attempts, rehearsal } = before;
-    const ended = rehearsal && { ...rehearsal, endedMs: Date.now() };
-    const change = { attempts: attempts + 1, promotion: undefined, rehearsal: ended };
+    const ended = rehearsal && { ...rehearsal, endedMs: rehearsal.endedMs ?? Date.now() };
+    const change = {
+      attempts: attempts + 1,
+      promotion: undefined,
+      pending: undefined,
+      rehearsal: ended,
+    };
     await changeUndo(record => (record === before ? changed(record, change) : undefined));
   }
 

@@ -5,10 +5,12 @@ import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
+import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { isRehearsing, type PromotionToUndo } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
+import { guardUndo, undoTargetOf } from '../rehearsal/evidence.ts';
 import { type CheckedUndo, planUndo } from '../rehearsal/plan.ts';
 import type { UndoApi } from '../rehearsal/routes.ts';
 import type { Controller } from './controller.ts';
@@ -19,6 +21,8 @@ const DISCARDS =
 
 interface Planned extends CheckedUndo {
   readonly promotion: PromotionToUndo;
+  /** Why the operator has to confirm the undo of a rehearsal, as that of a real promotion. */
+  readonly doubt?: string | undefined;
 }
 
 /** Handles `promote --undo`, and the failover that has to undo a rehearsal first. */
@@ -46,13 +50,15 @@ export class UndoRequests implements UndoApi {
         standby_cluster_id: formatId(planned.promotion.standby),
         later_revisions: planned.revision && planned.revision - planned.promotion.openRevision,
         blockers: planned.blockers,
-        warnings: planned.warnings,
+        unproven: planned.doubt !== undefined || undefined,
+        warnings: planned.warnings.concat(planned.doubt ?? []),
       }
     );
   }
 
-  async begin(overwrite: bigint): Promise<UndoStatus | undefined> {
-    await this.#begin(false, ({ promotion: { standby } }) => {
+  async begin(overwrite: bigint, isConfirmed: boolean): Promise<UndoStatus | undefined> {
+    await this.#begin(false, ({ promotion: { standby }, doubt }) => {
+      if (doubt !== undefined && !isConfirmed) throw refused(doubt);
       if (standby !== overwrite)
         throw refused(`the standby is cluster ${formatId(standby)}, not ${formatId(overwrite)}`);
     });
@@ -102,7 +108,10 @@ export class UndoRequests implements UndoApi {
   /** @param confirm throws to keep a new undo from starting */
   async #begin(isFailover: boolean, confirm: (planned: Planned) => void): Promise<void> {
     const { operations, rehearsals } = this.#controller;
-    if (operations.undo !== undefined) return;
+    if (operations.undo !== undefined) {
+      if (rehearsals.outdated === undefined) return;
+      throw refused(`${rehearsals.outdated}. ${OUTDATED_ACTION}`, isFailover);
+    }
     await this.#controller.begin(
       isFailover ? 'fail-over' : 'undo',
       () => (isFailover ? this.planFailover() : this.#requirePlan(false)),
@@ -117,6 +126,8 @@ export class UndoRequests implements UndoApi {
           isInterrupted: undefined,
           isOffline: isFailover || undefined,
         };
+        const isConfirmed = planned.doubt !== undefined || !rehearsals.state?.isRehearsal;
+        operations.confirmedUndo = isConfirmed ? pending.startedMs : undefined;
         await rehearsals.beginUndo(promotion, pending);
       },
     );
@@ -139,15 +150,25 @@ export class UndoRequests implements UndoApi {
       throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted with its own data');
     const { signal } = this.#context;
     const request = { promotion, isRehearsal, isFailover, interrupted: undo?.pending, signal };
-    const checked = await planUndo(context, request);
+    const [checked, { blocker, doubt }] = await Promise.all([
+      planUndo(context, request),
+      guardUndo(context, undoTargetOf(promotion, undo)),
+    ]);
     const protection = this.#controller.direction?.protection;
     const blockers = [
+      blocker,
+      isFailover && doubt,
       ...checked.blockers,
       isFailover &&
         protection?.hasBase === false &&
         "this instance has no copy of the source's data: use another one, or promote the rehearsal's data with --standby-only --accept-incomplete",
     ];
-    return { ...checked, promotion, blockers: blockers.filter(each => typeof each === 'string') };
+    return {
+      ...checked,
+      promotion,
+      doubt,
+      blockers: blockers.filter(each => typeof each === 'string'),
+    };
   }
 
   async #readRealPromotion(): Promise<PromotionToUndo | undefined> {

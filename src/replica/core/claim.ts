@@ -15,13 +15,19 @@ import type { Claim, LeaderRecord } from './types.ts';
 
 /** Clients are waiting during the claim, so `IndexGap` closes a wider gap afterwards. */
 const MAX_PADDING = 1_000;
+const TERM_MARGIN = 16 * TERMS_PER_LEADERSHIP;
 
 /**
  * Returns a term that the cluster does not reach by itself during a switchover: without a leader,
  * its term rises by about one a second. See `neutralResponse`.
  */
 export function termLimitAfter(term: number): number {
-  return term + 16 * TERMS_PER_LEADERSHIP;
+  return term + TERM_MARGIN;
+}
+
+/** The inverse of `termLimitAfter`. */
+export function termBefore(termLimit: number): number {
+  return termLimit - TERM_MARGIN;
 }
 
 /** Returns the record of a leader that continues the old source's log with the old standby's. */

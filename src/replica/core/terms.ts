@@ -42,6 +42,11 @@ export function isSyncerTerm(term: number): boolean {
   return leadershipOf(term) % 2 === 0;
 }
 
+/** True if etcd-syncer has won an election in a cluster since it had `knownTerm`. 0 is unknown. */
+export function wasLedSince(knownTerm: number, term: number): boolean {
+  return knownTerm > 0 && term >= nextLeadership(knownTerm, 0);
+}
+
 /**
  * Returns the term in which a real member may copy its log to the others, after etcd-syncer has led
  * in `term` (../recovery/take-lead.ts). Nothing is ever committed in such a term.

@@ -10,7 +10,9 @@ import { MemberClients } from '../adoption/member-clients.ts';
 import { RunningCluster, TIMEOUT_MS } from '../adoption/running-cluster.ts';
 import { isOwn, ledBy } from '../cluster/own-members.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
+import { settle } from '../recovery/survey.ts';
 import { Fencer } from '../switchover/fencer.ts';
 
 const POLL_MS = 100;
@@ -30,6 +32,16 @@ export class OldSource extends RunningCluster {
     this.#plan = plan;
     this.#http = http;
     this.#tls = tls;
+  }
+
+  /** True if every member responds, and lists none of the plan's virtual members. */
+  async isUntouched(): Promise<boolean> {
+    const { clusterId, real, virtual } = this.#plan.source;
+    const ports = new PeerPorts(this.#http, clusterId, this.#context.logger);
+    const { values, errors } = await settle(real.map(member => ports.listAt(member)));
+    return (
+      errors.length === 0 && !values.flat().some(({ id }) => virtual.some(own => own.id === id))
+    );
   }
 
   /** Does everything that needs a leader, and checks that the members can reach their next one. */

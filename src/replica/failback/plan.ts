@@ -32,6 +32,7 @@ import {
   surveyMembers,
 } from '../switchover/plan.ts';
 import { checkClusters } from './check-clusters.ts';
+import { guardFailback } from './evidence.ts';
 import { findLeftovers, sharesUrl, withLeftovers } from './leftovers.ts';
 import { nextLearnerProblem } from './next-learner.ts';
 
@@ -147,6 +148,15 @@ export async function planFailback(
     await problemOf(() => requireDistinctIdSuffixes(draft.source, standby.real)),
     ...found.blockers,
   ];
+  // A fenced old source cannot be read yet. The steps ask it once it has a leader.
+  if (leftovers.length === 0 && !problems.some(Boolean)) {
+    // A switchover's failed claim raises the term too.
+    const knownTerm = interrupted ? undefined : facts.sourceTerm;
+    const target = { plan: draft, nextConfig: configAfter(draft), knownTerm, signal };
+    problems.push(
+      await problemOf(() => guardFailback(context, target, givenRevision !== undefined)),
+    );
+  }
   if (!problems.some(Boolean)) {
     const next = { ...context, config: configAfter(draft) };
     problems.push(

@@ -1,9 +1,12 @@
 import { mkdir, rm } from 'node:fs/promises';
+import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
+import { retry } from '../../base/util/retry.ts';
 import type { SavedData } from '../../server/status/fields/switchover-status.ts';
 import type { FencedMember } from '../adoption/running-cluster.ts';
+import { termBefore } from '../core/claim.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { ReportedOperation } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
@@ -13,6 +16,7 @@ import type {
   SwitchoverPlan,
   SwitchoverRecord,
 } from '../records/switchover-record.ts';
+import { guardFailback } from './evidence.ts';
 import { OldSource } from './old-source.ts';
 import { saveFencedSource } from './save.ts';
 
@@ -36,7 +40,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   readonly name = 'failback';
   readonly failureCode = 'FAILBACK_FAILED';
   readonly reversibleSteps: Operation<FailbackStep>['reversibleSteps'] = [
-    { name: 'adopting', run: signal => this.#source.adopt(signal) },
+    { name: 'adopting', run: signal => this.#adopt(signal) },
     { name: 'fencing', run: signal => this.#fence(signal) },
     { name: 'saving', run: signal => this.#save(signal) },
   ];
@@ -55,6 +59,8 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   #opened: { readonly source: OldSource; readonly peers: PeerClient } | undefined;
   #fenced: FencedMember | undefined;
   #saved: SavedData | undefined;
+  /** True if the guard has refused a cluster that this failback has not changed. */
+  #isOvertaken = false;
 
   constructor(host: OperationHost, options: FailbackOptions) {
     const { plan, startedMs, saved } = options.pending;
@@ -97,7 +103,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   }
 
   async rollBack(): Promise<void> {
-    if (!wasFenced(this.#host.store.record, this.plan))
+    if (!(this.#isOvertaken || wasFenced(this.#host.store.record, this.plan)))
       await this.#source.release(this.#options.halt);
     await this.close();
   }
@@ -127,6 +133,36 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
 
   get #source(): OldSource {
     return required(this.#opened, 'the connection to the old source').source;
+  }
+
+  /** A resumed failback may be of any age. The guard needs a leader, which only adopting may restore. */
+  async #adopt(signal: AbortSignal): Promise<void> {
+    if (await this.#source.isUntouched())
+      await this.#guard(signal).catch((error: unknown) => {
+        this.#isOvertaken = toSyncerError(error).code === 'FAILBACK_REFUSED';
+        throw error;
+      });
+    await this.#source.adopt(signal);
+    await this.#guard(signal);
+  }
+
+  async #guard(until: AbortSignal): Promise<void> {
+    const { plan } = this;
+    const { store } = this.#host;
+    const knownTerm = store.record.pending ? undefined : termBefore(plan.termLimit);
+    const target = { plan, nextConfig: store.after(plan).config, knownTerm };
+    const ask = (signal: AbortSignal): Promise<void> =>
+      retry(() => guardFailback(store.current, { ...target, signal }), {
+        logger: this.#logger,
+        signal,
+        what: 'read the roles of the clusters',
+        maxDelayMs: 500,
+      });
+    await this.#source.within(
+      () => 'the old source and the promoted cluster to show which is the primary',
+      until,
+      ask,
+    );
   }
 
   async #fence(signal: AbortSignal): Promise<void> {

@@ -192,6 +192,7 @@ export class PromotableStandby implements Promotable {
     await storePromotionFacts(this.#context, ({ uncommittedEntries }) => ({
       virtualUrls: urlsByMember.flat(),
       urlsByMember,
+      sourceTerm: this.#session.log.hardState.term,
       uncommittedEntries,
     }));
   }

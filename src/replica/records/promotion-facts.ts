@@ -20,6 +20,8 @@ export interface PromotionFacts {
   readonly uncommittedEntries?: number | undefined;
   /** True if clients may keep revisions or watches that the promotion does not invalidate. */
   readonly mayMislead?: boolean | undefined;
+  /** The source's last known raft term. */
+  readonly sourceTerm?: number | undefined;
   /** A revision up to which both clusters have the same history. Never too high. */
   readonly commonRevision?: number | undefined;
 }
@@ -32,6 +34,7 @@ const FACTS = z.object({
   openRevision: NATURAL.optional(),
   uncommittedEntries: NATURAL.optional(),
   mayMislead: z.boolean().optional(),
+  sourceTerm: NATURAL.optional(),
   commonRevision: NATURAL.optional(),
 });
 

@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
+import { decodeJson, HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import type { Config } from '../../config/options.ts';
 import { URL_TEXT } from '../cluster/instance-info.ts';
 import { hexIds } from './switchover-record.ts';
@@ -30,6 +30,11 @@ export function promotionKeyOf({ checkpointPrefix }: Config): Buffer {
 
 export function encodePromotionKey({ isRehearsal, ...record }: PromotionKey): string {
   return JSON.stringify({ format: isRehearsal ? FORMAT_OF_REHEARSAL : FORMAT, ...record }, hexIds);
+}
+
+/** Returns undefined if the value is not valid. */
+export function tryDecodePromotionKey(value: Uint8Array): PromotionKey | undefined {
+  return decodeJson(RECORD, value) && decodePromotionKey(value);
 }
 
 /** Throws if the value is not valid. */

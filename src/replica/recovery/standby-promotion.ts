@@ -9,6 +9,7 @@ import type {
   PromotionStep,
 } from '../../server/promotion/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
+import { sealRehearsal } from '../adoption/trace.ts';
 import {
   hasPromotionMark,
   type StandbyOnlyMark,
@@ -276,7 +277,20 @@ export class ReplicaStandbyPromotion {
       throw new SyncerError('PROMOTE_INCONSISTENT', text);
     }
     this.#warnings.add(`${problem}: restart all clients that cache the source's revisions`);
-    if (!this.#request.dryRun) await promoteRehearsalKey(this.#context, clientPorts, record);
+    if (this.#request.dryRun) return;
+    const { ports, responding } = required(this.#survey, 'the survey');
+    const member = required(responding[0], 'a responding member');
+    await sealRehearsal(
+      ports,
+      member,
+      Date.parse(record.promotedAt),
+      record.virtualUrls.slice(0, 1),
+    ).catch((error: unknown) =>
+      this.#warnings.add(
+        `could not record the end of the rehearsal in the membership (${errorText(error)}): empty the data directory of each etcd-syncer instance before it starts again`,
+      ),
+    );
+    await promoteRehearsalKey(this.#context, clientPorts, record);
   }
 
   async #release(survey: Survey, signal: AbortSignal, successor?: Successor): Promise<void> {

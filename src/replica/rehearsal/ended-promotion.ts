@@ -13,11 +13,12 @@ export async function readPromotion(dataDir: DataDir): Promise<PromotionToUndo |
     learner = 0n,
     members = [],
     lastTerm: term = 0,
+    leader: removedId,
   } = (await readRecordSummary(dataDir.standby)) ?? {};
   const facts = await readPromotionFacts(dataDir);
   const virtualUrls = facts.urlsByMember ?? facts.virtualUrls?.map(url => [url]) ?? [];
   const openRevision = facts.openRevision ?? facts.commonRevision ?? 0;
-  return clusters && { ...clusters, learner, members, term, virtualUrls, openRevision };
+  return clusters && { ...clusters, learner, members, term, removedId, virtualUrls, openRevision };
 }
 
 /**

@@ -27,7 +27,6 @@ import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/pe
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { PendingUndo, PromotionToUndo } from '../records/undo-record.ts';
 import { namesOf } from '../recovery/members.ts';
-import { readPromotionKey } from '../recovery/promotion-key.ts';
 import { logInAtDestination } from '../setup/destination.ts';
 import { problemOf } from '../switchover/plan.ts';
 
@@ -85,17 +84,6 @@ export async function requireMembers(
   throw new SyncerError('STANDBY_UNREACHABLE', `start or remove ${namesOf(silent)}`);
 }
 
-/** True if `promote --standby-only` has replaced the rehearsal's key at the standby with its own. */
-export async function isPromotedForGood(
-  context: Context,
-  promotion: PromotionToUndo,
-): Promise<boolean> {
-  using peers = await openPeerClient(standbyPeerSettings(context.config), context.logger);
-  const members = await listStandby(context.config, peers, promotion);
-  const key = await readPromotionKey(context, { members, http: peers.http, peerTls: peers.tls });
-  return key?.source === promotion.source && key.isRehearsal !== true;
-}
-
 /** Leaves out the short watches with which etcd-syncer samples a promoted cluster's writes. */
 export async function countLastingWatchers(
   ports: readonly ClientPort[],
@@ -114,7 +102,10 @@ export function describeOpenWatches(count: number): string {
 }
 
 /** Throws unless the source has a leader, continues the standby's history, and is no standby itself. */
-async function proveSource(context: Context, { promotion, signal }: UndoRequest): Promise<void> {
+export async function proveSource(
+  context: Context,
+  { promotion, signal }: Pick<UndoRequest, 'promotion' | 'signal'>,
+): Promise<void> {
   using client = await sourceCluster(context).connect();
   await readHeader(client, FROM_KEY);
   const { clusterId, members } = await listMembers(client);

@@ -7,8 +7,8 @@ import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts'
 
 export const UNDO_PATHS = { check: '/v1/promote/undo/check', begin: '/v1/promote/undo' } as const;
 
-/** `overwrite` is the standby's cluster ID, as `check` reports it. */
-const BEGIN_BODY = z.strictObject({ overwrite: HEX_ID });
+/** `overwrite` is the standby's cluster ID, as `check` reports it. `confirmed` stands for --cluster-id. */
+const BEGIN_BODY = z.strictObject({ overwrite: HEX_ID, confirmed: z.boolean().default(false) });
 
 export interface UndoApi {
   /** Changes nothing. Returns undefined if the standby is not promoted. */
@@ -17,8 +17,9 @@ export interface UndoApi {
    * Starts an undo or joins the one in progress, and returns once it is recorded.
    *
    * @param overwrite the cluster whose writes the caller has agreed to discard
+   * @param isConfirmed true if that holds even if the cluster does not prove that it is in the rehearsal
    */
-  begin(overwrite: bigint): Promise<UndoStatus | undefined>;
+  begin(overwrite: bigint, isConfirmed: boolean): Promise<UndoStatus | undefined>;
 }
 
 /** `check` responds with `{ plan }`, and `begin` with /status's `undo` field. */
@@ -39,7 +40,11 @@ export function undoRoutes(api: UndoApi): readonly Route[] {
       handle: async (request, response) => {
         const parsed = BEGIN_BODY.safeParse(await readJson(request));
         if (!parsed.success) throw new RequestError(400, z.prettifyError(parsed.error));
-        replyJson(response, (await api.begin(parsed.data.overwrite)) ?? {}, 202);
+        replyJson(
+          response,
+          (await api.begin(parsed.data.overwrite, parsed.data.confirmed)) ?? {},
+          202,
+        );
       },
     },
   ];

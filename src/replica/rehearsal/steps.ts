@@ -1,7 +1,10 @@
 import { rm } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
+import { retry } from '../../base/util/retry.ts';
+import { findObjection, guardOverwrite, type Objection } from '../../clusters/overwrite/guard.ts';
 import type { Roles } from '../../clusters/primary/record.ts';
 import type { RunContext } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
@@ -27,15 +30,19 @@ import {
 import { logInAtDestination } from '../setup/destination.ts';
 import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
-import { countLastingWatchers, describeOpenWatches, requireMembers } from './plan.ts';
+import { describeObjection, readUndoEvidence, undoTargetOf } from './evidence.ts';
+import { countLastingWatchers, describeOpenWatches, proveSource, requireMembers } from './plan.ts';
 
 const POLL_MS = 100;
+const GUARD_RETRY_MS = 500;
 
 interface UndoOptions {
   readonly promotion: PromotionToUndo;
   readonly pending: PendingUndo;
   /** The folder for the standby's data. */
   readonly folder: string;
+  /** True if the operator has given this process the standby's ID, in place of its proof. */
+  readonly isConfirmed: boolean;
   /** True while `promote --accept-loss` is waiting. */
   readonly isFailoverRequested: () => boolean;
   /** Aborted when this process must stop working on the undo. */
@@ -71,6 +78,9 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   #fenced: FencedMember | undefined;
   #saved: SavedChanges | undefined;
   #revision: number | undefined;
+  #objection: Objection | undefined;
+  /** True if the standby listed this undo's virtual members when the guard ran. */
+  #wasHeld = false;
   #epoch: number | undefined;
   #isOffline: boolean | undefined;
   /** True if the standby's clients did not have to leave first. */
@@ -103,6 +113,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     this.#peers = await openPeerClient(standbyPeerSettings(config), logger);
     if (this.#options.pending.step !== 'seeding')
       await this.#host.dispatch({ kind: 'undo-changed', isNewOwner: false });
+    await this.#guard();
   }
 
   async record(step: PendingUndo['step']): Promise<void> {
@@ -134,6 +145,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     await dataDir.standbySaved.remove();
     if (!(await isMarkedPromoted(dataDir))) await markStandbyPromoted(dataDir);
     await this.#host.dispatch({ kind: 'undo-changed', isNewOwner: false });
+    if (this.#isOvertaken) return;
     this.#cluster ??= this.#connect(0);
     this.waitingFor = () => this.#cluster?.waitingFor();
     await this.#cluster.release(this.#options.halt);
@@ -188,6 +200,36 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     return required(this.#cluster, 'the connection to the standby');
   }
 
+  /** The standby has moved on without this undo, so not even a rollback may change it. */
+  get #isOvertaken(): boolean {
+    return this.#objection !== undefined && this.#objection.kind !== 'unproven';
+  }
+
+  /**
+   * Runs before any step, because a resumed undo may be of any age. If another instance has completed
+   * it, its virtual members must be neither played nor removed, so this waits for that one's record.
+   */
+  async #guard(): Promise<void> {
+    const { promotion, isConfirmed, halt: signal } = this.#options;
+    const target = undoTargetOf(promotion, this.#host.store.record.undo);
+    const ask = async (): Promise<void> => {
+      const evidence = await orAborted(readUndoEvidence(this.#context, target), signal);
+      this.#objection = findObjection(evidence, isConfirmed);
+      this.#wasHeld = evidence.heldBy === 'this-undo';
+      if (this.#wasHeld) guardOverwrite(evidence, 'ADOPTION_WAITING');
+    };
+    const { logger } = this.#context;
+    this.waitingFor = () => "the standby to prove that it holds the promotion's data";
+    await retry(ask, {
+      logger,
+      signal,
+      what: 'identify the standby',
+      maxDelayMs: GUARD_RETRY_MS,
+      isPermanent: () => false,
+    });
+    this.waitingFor = () => this.#cluster?.waitingFor();
+  }
+
   #connect(absentCount: number): RunningCluster {
     const { promotion, pending } = this.#options;
     const { http } = required(this.#peers, "the standby's peer client");
@@ -199,6 +241,11 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   async #adopt(signal: AbortSignal): Promise<void> {
     const { promotion, pending } = this.#options;
+    if (this.#objection !== undefined)
+      throw new SyncerError('ADOPTION_REFUSED', describeObjection(this.#objection, promotion));
+    // A failback since the plan would have left the promoted cluster as it was.
+    if (!(this.isRehearsal || this.#wasHeld))
+      await orAborted(proveSource(this.#context, { promotion, signal }), signal);
     const { http, tls: peerTls } = required(this.#peers, "the standby's peer client");
     const ports = new PeerPorts(http, promotion.standby, this.#context.logger);
     const members = await requireMembers(ports, pending.real, !this.#isFailover);
@@ -249,6 +296,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   }
 
   async #seed(): Promise<'refused' | undefined> {
+    if (this.#isOvertaken) return 'refused';
     const { promotion, pending, halt } = this.#options;
     const { dataDir } = this.#context.config;
     this.#cluster?.[Symbol.dispose]();

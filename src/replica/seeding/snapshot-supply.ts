@@ -5,6 +5,8 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import type { Condition } from '../../base/util/condition.ts';
+import type { SeedingEvidence } from '../../clusters/overwrite/evidence.ts';
+import { findObjection, guardOverwrite } from '../../clusters/overwrite/guard.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
@@ -57,6 +59,8 @@ export interface SnapshotSupplyOptions {
   readonly savedRevision?: Pick<AtomicFile<number>, 'read' | 'remove'>;
   /** True during an undo, which must not need the source. The members go back in time anyway. */
   readonly isUndoing?: () => boolean;
+  /** During an undo: returns the promotion's first revision if the members have been seeded since. */
+  readonly findErasedPromotion?: () => Promise<number | undefined>;
   readonly logger: Logger;
   /** Records an error for `status`. */
   readonly note: (error: SyncerError) => void;
@@ -289,6 +293,7 @@ export class SnapshotSupply {
       if (minIndex === undefined) return;
       if (!(await this.#canUseExistingSnapshot())) await this.#ensureSnapshot(minIndex);
       if (undoBase === undefined) await this.#requireStandbyNotAhead();
+      else await this.#requireBaseNotOutdated(undoBase);
       const problem = await this.#findVersionProblem(members());
       if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
       this.#host.handleReady(this.#leader.startLog(seeder.newest ?? 0));
@@ -386,12 +391,29 @@ export class SnapshotSupply {
    * data.
    */
   async #requireStandbyNotAhead(): Promise<void> {
+    guardOverwrite(await this.#readEvidence(0, 0), 'STANDBY_AHEAD');
+  }
+
+  /** If another instance has completed the undo, the standby may have more than the base and the log. */
+  async #requireBaseNotOutdated(base: number): Promise<void> {
+    const { findErasedPromotion, log } = this.#options;
+    const openRevision = await findErasedPromotion?.();
+    if (openRevision === undefined) return;
+    const objection = findObjection(await this.#readEvidence(openRevision, log.lastIndex - base));
+    if (objection === undefined) return;
+    const text = `${objection.reason}, as far as this instance has received it: if the source is lost, stop this instance and promote with --standby-only`;
+    throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
+  }
+
+  /** @param laterEntries how many follow the snapshot. Each uses at most one revision. */
+  async #readEvidence(firstSaved: number, laterEntries: number): Promise<SeedingEvidence> {
     const { seeder, highestRevision, savedRevision } = this.#options;
-    const [source, standby] = [await seeder.newestRevision(), await highestRevision()];
-    if (standby <= source) return;
-    if (standby <= ((await savedRevision?.read()) ?? 0)) return;
-    const text = `the standby is at revision ${standby}, ahead of the source at revision ${source}`;
-    throw new SyncerError('STANDBY_AHEAD', text);
+    return {
+      kind: 'seeding',
+      sourceRevision: (await seeder.newestRevision()) + laterEntries,
+      revision: await highestRevision(),
+      saved: { from: firstSaved, to: (await savedRevision?.read()) ?? 0 },
+    };
   }
 
   /** Sends a member the snapshot at source index `index`, if it can be used now. */

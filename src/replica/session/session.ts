@@ -13,6 +13,7 @@ import { LagClock } from '../../server/status/progress/lag.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { SegmentedLog } from '../../storage/log/segmented-log.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
+import { findErasedPromotion } from '../adoption/trace.ts';
 import { promotedElsewhere } from '../cluster/promotion-mark.ts';
 import {
   isVirtual,
@@ -569,6 +570,8 @@ export class ReplicaSession {
       versionOf: member => this.standby.versions.versionOf(member),
       savedRevision: config.dataDir.standbySaved,
       isUndoing: () => this.options.undo?.()?.pending !== undefined,
+      findErasedPromotion: () =>
+        findErasedPromotion(this.options.undo?.()?.promotion, this.clientPorts, logger),
       logger,
       note: error => void errors.record(error),
       report: error => errors.report(error),

@@ -9,6 +9,8 @@ export interface UndoPlan {
   readonly standby_cluster_id: string;
   /** How many revisions the standby has made since it was opened; absent if that is not known. */
   readonly later_revisions?: number | undefined;
+  /** True if the standby does not prove that it is in the rehearsal, so that --cluster-id is needed. */
+  readonly unproven?: true | undefined;
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
 }

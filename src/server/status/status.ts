@@ -189,6 +189,8 @@ export interface Status extends SourceSections {
   /** Absent if the pair has none, during an operation, and until it has been read. */
   readonly primary_record?: PrimaryStatus | undefined;
   readonly undo?: UndoStatus | undefined;
+  /** Replica mode: how the clusters contradict this instance's record of a rehearsal or promotion. */
+  readonly outdated?: string | undefined;
   /** Present after a promotion, once the old source has been probed. */
   readonly old_source?: OldSourceStatus | undefined;
   /** Present while a snapshot is being copied to the destination. */

@@ -14,14 +14,18 @@ interface Report {
  * The checklist in failover.md. Starts or resumes the failover away from the abandoned site.
  * It must succeed, unless a disk was lost too or a switchover has passed its point of no return.
  */
-export async function failOver(world: World, phase?: string): Promise<void> {
+export async function failOver(
+  world: World,
+  phase?: string,
+  instances = world.instances,
+): Promise<void> {
   const { episode, standby, network } = world;
   if (episode.abandoned !== world.primary) return;
   await world.clients.stopTrial();
   if (episode.trial !== undefined) episode.trial.isRehearsing = false;
   await network.restore(standby.name);
   if (!standby.hasQuorum) standby.start();
-  for (const instance of world.instances) instance.start();
+  for (const instance of instances) instance.start();
   await untilListening(world, standby);
   const isMoot = async (): Promise<boolean> => {
     const views = await world.observe();

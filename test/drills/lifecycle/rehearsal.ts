@@ -16,7 +16,7 @@ const UNDO = ['promote', '--undo', '--yes', '--json'];
 const PLAN_PRINTED = 'will be saved and discarded';
 const TRIAL_PASSWORD = 'only-in-the-trial';
 
-const REHEARSE: Action = {
+export const REHEARSE: Action = {
   name: 'rehearse',
   weight: 12,
   args: [['once', 'once', 'once', 'command-killed']],

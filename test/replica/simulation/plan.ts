@@ -33,7 +33,12 @@ export const OPERATIONS = [
   [1, 'overwrite of the standby'],
 ] as const;
 /** One of these may follow the others. */
-export const UNDOS = ['rehearsal', 'failover during a rehearsal', 'undone failover', 'sleeping instance'] as const;
+export const UNDOS = [
+  'rehearsal',
+  'failover during a rehearsal',
+  'undone failover',
+  'sleeping instance',
+] as const;
 export type Operation = (typeof OPERATIONS)[number][1] | (typeof UNDOS)[number];
 
 export const COPIES = ['restart from a stale copy', 'second process'] as const;
@@ -107,7 +112,8 @@ export interface Plan extends Layout {
 export function withUndo(dice: Dice, plan: Plan, operation: Operation): Plan {
   const points = dice.shuffled(crashPointsOf(operation)).slice(0, dice.roll(3));
   const operations = [...plan.operations.filter(name => name !== operation), operation];
-  if (operation === 'sleeping instance') return { ...plan, operations, instances: 2, copy: undefined };
+  if (operation === 'sleeping instance')
+    return { ...plan, operations, instances: 2, copy: undefined };
   return { ...plan, operations, crashPoints: [...plan.crashPoints, ...points] };
 }
 

@@ -61,7 +61,10 @@ async function reach(stage: Stage, point: SleepPoint): Promise<void> {
   if (point !== 'failover') return;
   const isPromoted = (): boolean =>
     operator.instances.every(({ status }) => status?.phase === 'promoted');
-  assert((await operator.failOver()) && (await world.until(isPromoted, RECOVERY_MS)), 'no failover');
+  assert(
+    (await operator.failOver()) && (await world.until(isPromoted, RECOVERY_MS)),
+    'no failover',
+  );
   await world.sleep(3_000);
 }
 

@@ -1,0 +1,51 @@
+import type { PairView } from '../primary/decide.ts';
+
+/* What each kind of overwrite must read from its target, just before it acts. */
+
+/** `promote --undo`, or a failover during a rehearsal. The target is the promoted standby. */
+export interface UndoEvidence {
+  readonly kind: 'undo';
+  /** Whether the promotion to take back is a rehearsal. */
+  readonly isRehearsal: boolean;
+  /** Which promotion the target says it is in; undefined if its mark is missing or unreadable. */
+  readonly mark: 'same' | 'other-rehearsal' | 'other-promotion' | undefined;
+  /**
+   * Replica mode: what has become of the promotion's trace in the membership. No client can erase
+   * it, and every seeding does. undefined if it is inconclusive.
+   */
+  readonly trace?: 'present' | 'erased' | undefined;
+  /** Replica mode: whose virtual members the target lists. */
+  readonly heldBy?: 'this-undo' | 'another' | undefined;
+  /** True if the target's primary record names the target. */
+  readonly isPrimary?: boolean | undefined;
+}
+
+/** The target is the old source, which is `source` in the pair. */
+export interface FailbackEvidence {
+  readonly kind: 'failback';
+  readonly pair: PairView;
+  /** Replica mode: true if the target's term shows that it has been a standby since the promotion. */
+  readonly wasLed?: boolean | undefined;
+}
+
+/** The target is a mirror's destination. */
+export interface ResyncEvidence {
+  readonly kind: 'resync';
+  /** True if the target has this pair's checkpoint, without a promotion. */
+  readonly isFollowing: boolean;
+  /** True if the primary record names the target. */
+  readonly isPrimary: boolean;
+}
+
+/** A snapshot for all members of a replica's standby. Every adoption and failback ends with one. */
+export interface SeedingEvidence {
+  readonly kind: 'seeding';
+  /** The highest among a majority of the target's members. */
+  readonly revision: number;
+  /** The revision up to which the source's data replaces the target's. */
+  readonly sourceRevision: number;
+  /** The revisions of the data that an operation has saved behind a fence. */
+  readonly saved: { readonly from: number; readonly to: number };
+}
+
+export type Evidence = UndoEvidence | FailbackEvidence | ResyncEvidence | SeedingEvidence;

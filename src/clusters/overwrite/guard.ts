@@ -1,0 +1,106 @@
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { decidePrimary, standbyState } from '../primary/decide.ts';
+import type {
+  Evidence,
+  FailbackEvidence,
+  ResyncEvidence,
+  SeedingEvidence,
+  UndoEvidence,
+} from './evidence.ts';
+
+/* The one guard before every overwrite (invariant 26). Pure. See docs/internals/overwrites.md. */
+
+/** Why a cluster must not be overwritten. */
+export interface Objection {
+  /**
+   * - `unproven`: the evidence is missing. Only here can the operator's confirmation replace it.
+   * - `outdated`: the cluster has moved on from what the operation expects.
+   * - `primary`: it has, and clients may depend on it.
+   */
+  readonly kind: 'unproven' | 'outdated' | 'primary';
+  readonly reason: string;
+}
+
+/** Returns undefined if the target may be overwritten. */
+export function findObjection(evidence: Evidence, isConfirmed = false): Objection | undefined {
+  const objection = objectionTo(evidence);
+  return isConfirmed && objection?.kind === 'unproven' ? undefined : objection;
+}
+
+/** Throws `code` unless the target may be overwritten. */
+export function guardOverwrite(evidence: Evidence, code: ErrorCode, isConfirmed = false): void {
+  const objection = findObjection(evidence, isConfirmed);
+  if (objection !== undefined) throw new SyncerError(code, objection.reason);
+}
+
+function objectionTo(evidence: Evidence): Objection | undefined {
+  switch (evidence.kind) {
+    case 'undo':
+      return objectionToUndo(evidence);
+    case 'failback':
+      return objectionToFailback(evidence);
+    case 'resync':
+      return objectionToResync(evidence);
+    case 'seeding':
+      return objectionToSeeding(evidence);
+  }
+}
+
+function objectionToUndo(evidence: UndoEvidence): Objection | undefined {
+  const { isRehearsal, mark, trace, heldBy, isPrimary } = evidence;
+  const name = isRehearsal ? 'rehearsal' : 'promotion';
+  if (heldBy === 'another') return outdated(`another instance has undone the ${name}`);
+  // Every real promotion replaces the mark, so a primary record beside it is from an earlier one.
+  if (mark === 'same') return undefined;
+  if (mark === 'other-rehearsal') return outdated('the standby is in a later rehearsal');
+  if (mark === 'other-promotion' || (isPrimary && (isRehearsal || trace === 'erased')))
+    return primary(`the standby has been promoted again since that ${name}, and is the primary`);
+  if (trace === 'erased') return outdated(`the standby has been seeded again since that ${name}`);
+  if (trace === 'present' || heldBy === 'this-undo') return undefined;
+  return unproven(`the standby does not prove that it still holds that ${name}'s data`);
+}
+
+function objectionToFailback({ pair, wasLed }: FailbackEvidence): Objection | undefined {
+  const state = standbyState(pair, 'destination');
+  if (state === 'following' || state === 'rehearsing')
+    return primary('the promotion has been undone, so the old source is the primary again');
+  const decision = decidePrimary(pair);
+  if (decision.record !== undefined && decision.primary === 'source')
+    return primary('the primary record says that the old source has become the primary again');
+  if (!wasLed) return undefined;
+  return unproven(
+    'the old source has been a standby since that promotion, and may have been promoted itself',
+  );
+}
+
+function objectionToResync({ isFollowing, isPrimary }: ResyncEvidence): Objection | undefined {
+  if (isFollowing) return undefined;
+  return isPrimary
+    ? primary('the destination has no checkpoint, and the primary record names it as the primary')
+    : unproven('the destination has no checkpoint');
+}
+
+function objectionToSeeding({
+  revision,
+  sourceRevision,
+  saved,
+}: SeedingEvidence): Objection | undefined {
+  if (revision <= sourceRevision || (revision >= saved.from && revision <= saved.to))
+    return undefined;
+  return outdated(
+    `the standby is at revision ${revision}, ahead of the source at revision ${sourceRevision}`,
+  );
+}
+
+function unproven(reason: string): Objection {
+  return { kind: 'unproven', reason };
+}
+
+function outdated(reason: string): Objection {
+  return { kind: 'outdated', reason };
+}
+
+function primary(reason: string): Objection {
+  return { kind: 'primary', reason };
+}

@@ -1,0 +1,108 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { FROM_KEY } from '../../base/model/ranges.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { startRepeating, withTimeout } from '../../base/util/pause.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
+import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { unseen } from '../../clusters/primary/decide.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { roleOf } from '../core/role.ts';
+import { wasLedSince } from '../core/terms.ts';
+import { openStandbyClient } from '../membership/standby-client.ts';
+import { readPromotionFacts } from '../records/promotion-facts.ts';
+import type { SwitchoverRecord } from '../records/switchover-record.ts';
+import { readPromotion } from '../rehearsal/ended-promotion.ts';
+import { readUndoEvidence, undoTargetOf } from '../rehearsal/evidence.ts';
+import type { Controller } from './controller.ts';
+
+const CHECK_MS = 250;
+const REVIEW_MS = 10_000;
+const READ_TIMEOUT_MS = 3_000;
+
+/**
+ * Asks the guard whether a failback would be right, while this instance idles after a promotion. An
+ * instance that has slept through later operations would otherwise advise one.
+ */
+export class PromotionReview {
+  readonly #controller: Controller;
+  #last:
+    | {
+        readonly record: SwitchoverRecord;
+        readonly atMs: number;
+        readonly reason: string | undefined;
+      }
+    | undefined;
+
+  constructor(controller: Controller) {
+    this.#controller = controller;
+  }
+
+  /** How the clusters contradict the promotion, if they do. */
+  get outdated(): string | undefined {
+    return this.#isCurrent ? this.#last?.reason : undefined;
+  }
+
+  start(): AsyncDisposable {
+    return startRepeating(signal => this.#poll(signal), CHECK_MS);
+  }
+
+  get #isCurrent(): boolean {
+    return this.#isPromoted && this.#last?.record === this.#controller.store.record;
+  }
+
+  get #isPromoted(): boolean {
+    return roleOf(this.#controller.state) === 'promoted';
+  }
+
+  async #poll(signal: AbortSignal): Promise<void> {
+    const atMs = performance.now();
+    if (!this.#isPromoted || (this.#isCurrent && atMs - (this.#last?.atMs ?? 0) < REVIEW_MS))
+      return;
+    const { store, rehearsals } = this.#controller;
+    const { current: context, record } = store;
+    let reason = this.outdated;
+    try {
+      if (await rehearsals.findUnrecorded()) return;
+      reason = await orAborted(findContradiction(context, signal), signal);
+    } catch (error) {
+      context.logger.debug({ reason: errorText(error) }, 'could not review the promotion');
+    }
+    this.#last = { record, atMs, reason };
+  }
+}
+
+async function findContradiction(
+  context: Context,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const promotion = await readPromotion(context.config.dataDir);
+  if (promotion === undefined) return undefined;
+  const { sourceTerm } = await readPromotionFacts(context.config.dataDir);
+  const deadline = withTimeout(signal, READ_TIMEOUT_MS);
+  const read = async (client: EtcdClient) => {
+    const view = readClusterView(client, context.config.checkpointPrefix);
+    return await orAborted(Promise.all([view, readHeader(client, FROM_KEY)]), deadline);
+  };
+  const readPromoted = async () => {
+    using access = await openStandbyClient(context);
+    return await read(access.client);
+  };
+  using oldSource = await sourceCluster(context).connect({ clusterId: promotion.source });
+  // A cluster that does not respond contradicts nothing.
+  const [held, old, promoted] = await Promise.allSettled([
+    readUndoEvidence(context, undoTargetOf(promotion, undefined)),
+    read(oldSource),
+    readPromoted(),
+  ]);
+  if (held.status === 'fulfilled' && held.value.heldBy) return findObjection(held.value)?.reason;
+  const [source = unseen(promotion.source), header] = old.status === 'fulfilled' ? old.value : [];
+  const [destination] = promoted.status === 'fulfilled' ? promoted.value : [];
+  // By itself, the old source's record may be from before the promotion.
+  if (destination === undefined && !(sourceTerm && wasLedSince(sourceTerm, header?.term ?? 0)))
+    return undefined;
+  const pair = { source, destination: destination ?? unseen(promotion.standby) };
+  return findObjection({ kind: 'failback', pair })?.reason;
+}

@@ -1,0 +1,197 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
+import { findObjection, type Objection } from '../../clusters/overwrite/guard.ts';
+import { PrimaryStore } from '../../clusters/primary/store.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
+import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
+import { askMajority, sealOf, type Trace, traceAt } from '../adoption/trace.ts';
+import { hasPublished } from '../cluster/attributes.ts';
+import { isVirtual } from '../cluster/standby-cluster.ts';
+import { wasLedSince } from '../core/terms.ts';
+import { readAtAnyMember } from '../peer/any-member.ts';
+import type { ClientPortsOptions } from '../peer/client-ports.ts';
+import { openPeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
+import { readRecordSummary } from '../records/leader-record.ts';
+import {
+  type PromotionKey,
+  promotionKeyOf,
+  tryDecodePromotionKey,
+} from '../records/promotion-key.ts';
+import {
+  isRehearsing,
+  type PendingUndo,
+  type PromotionToUndo,
+  type UndoRecord,
+} from '../records/undo-record.ts';
+
+/* Asks the standby whether it still holds the data of a promotion, for the guard before an undo. */
+
+/** The peer ports suffice, so a failover does not wait long for the client ports. */
+const KEYS_TIMEOUT_MS = 3_000;
+
+export interface UndoTarget {
+  readonly promotion: PromotionToUndo;
+  /** When the rehearsal began; undefined for a real promotion. */
+  readonly rehearsalMs: number | undefined;
+  /** The undo that has begun, and may have added its virtual members. */
+  readonly pending: PendingUndo | undefined;
+}
+
+interface Keys {
+  readonly term: number;
+  readonly mark: PromotionKey | undefined;
+  readonly isPrimary: boolean;
+}
+
+export function undoTargetOf(
+  promotion: PromotionToUndo,
+  record: UndoRecord | undefined,
+): UndoTarget {
+  const rehearsalMs = isRehearsing(record) ? record?.rehearsal?.startedMs : undefined;
+  return { promotion, rehearsalMs, pending: record?.pending };
+}
+
+/** Throws unless a majority of the standby's members responds, with the expected cluster ID. */
+export async function readUndoEvidence(
+  context: Context,
+  target: UndoTarget,
+): Promise<UndoEvidence> {
+  const { config, logger } = context;
+  const { promotion, rehearsalMs, pending } = target;
+  using peers = await openPeerClient(standbyPeerSettings(config), logger);
+  const { http, tls: peerTls } = peers;
+  const { members: listed } = await Promise.any(
+    config.standbyPeers.map(url => listStandbyAt(http, url, promotion.standby)),
+  ).catch(({ errors }: AggregateError) => {
+    throw new SyncerError('STANDBY_UNREACHABLE', errors.map(errorText).join('; '));
+  });
+  const isOwn = ({ id }: Member): boolean => pending?.virtual.some(own => own.id === id) === true;
+  const members = listed.filter(
+    each => hasPublished(each) && !(each.isLearner || isVirtual(each) || isOwn(each)),
+  );
+  const ports = new PeerPorts(http, promotion.standby, logger);
+  const traceOf = async (id: bigint | undefined): Promise<Trace | undefined> =>
+    id === undefined ? undefined : await askMajority(members, at => traceAt(ports, at, id));
+  const holderAt = async (member: Member): Promise<UndoEvidence['heldBy']> => {
+    const list = await ports.listAt(member);
+    if (list.some(isOwn)) return 'this-undo';
+    return list.some(isVirtual) ? 'another' : undefined;
+  };
+  const removedId = promotion.removedId ?? (await findRemovedId(config.dataDir, rehearsalMs));
+  const [heldBy, leader, seal] = await Promise.all([
+    askMajority(members, holderAt),
+    traceOf(removedId),
+    traceOf(rehearsalMs === undefined ? undefined : sealOf(rehearsalMs)),
+  ]);
+  // A cluster with virtual members may have no leader to read from.
+  const keys = heldBy ? undefined : await readKeys(context, { members, http, peerTls }, promotion);
+  // A later adoption can reuse the ID, and an earlier release promoted without a seal.
+  const isInDoubt =
+    wasLedSince(promotion.term, keys?.term ?? 0) || listed.some(({ isLearner }) => isLearner);
+  // From here on, the undo may have erased the trace itself.
+  const mayHaveSeeded =
+    heldBy === 'this-undo' && (pending?.step === 'seeding' || pending?.step === 'rolling-back');
+  return {
+    kind: 'undo',
+    isRehearsal: rehearsalMs !== undefined,
+    mark: seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(keys?.mark, target),
+    ...(leader === 'unknown' && !mayHaveSeeded && { trace: 'erased' }),
+    ...(leader === 'removed' && !isInDoubt && { trace: 'present' }),
+    heldBy,
+    isPrimary: keys?.isPrimary,
+  };
+}
+
+/** The guard's part in a plan. A `doubt` blocks it unless the operator gives --cluster-id. */
+export async function guardUndo(
+  context: Context,
+  target: UndoTarget,
+): Promise<{ readonly blocker?: string; readonly doubt?: string }> {
+  try {
+    // The undo of a real promotion always needs --cluster-id.
+    const objection = findObjection(
+      await readUndoEvidence(context, target),
+      target.rehearsalMs === undefined,
+    );
+    if (objection === undefined) return {};
+    const text = describeObjection(objection, target.promotion);
+    return objection.kind === 'unproven' ? { doubt: text } : { blocker: text };
+  } catch (error) {
+    if (!(error instanceof SyncerError)) throw error;
+    return { blocker: `the standby cannot be identified: ${error.message}` };
+  }
+}
+
+/** Adds what the operator can do. */
+export function describeObjection(
+  { kind, reason }: Objection,
+  { standby }: PromotionToUndo,
+): string {
+  if (kind === 'primary') return reason;
+  if (kind === 'outdated') return `${reason}. ${OUTDATED_ACTION}`;
+  return `${reason}. If no client depends on it, discard its data with \`etcd-syncer promote --undo --cluster-id=${formatId(standby)}\``;
+}
+
+async function listStandbyAt(http: PeerHttp, url: string, standby: bigint): Promise<ClusterView> {
+  const view = await fetchMembers(http, url);
+  if (view.clusterId === standby) return view;
+  const text = `the standby was cluster ${formatId(standby)}, but ${url} now leads to cluster ${formatId(view.clusterId)}`;
+  throw new SyncerError('PEER_CLUSTER_MISMATCH', text);
+}
+
+/** Earlier releases kept the ID only in the leader's record. */
+async function findRemovedId(
+  dataDir: DataDir,
+  rehearsalMs: number | undefined,
+): Promise<bigint | undefined> {
+  const summary = await readRecordSummary(dataDir.standby);
+  return summary?.hasEndedReplication && summary.rehearsalMs === rehearsalMs
+    ? summary.leader
+    : undefined;
+}
+
+function markOf(
+  key: PromotionKey | undefined,
+  { promotion, rehearsalMs }: UndoTarget,
+): UndoEvidence['mark'] {
+  if (key?.source !== promotion.source || key.standby !== promotion.standby) return undefined;
+  if (key.isRehearsal)
+    return Date.parse(key.promotedAt) === rehearsalMs ? 'same' : 'other-rehearsal';
+  // The data directory does not say when a real promotion was made.
+  return rehearsalMs === undefined ? undefined : 'other-promotion';
+}
+
+/** Returns undefined if they cannot be read: a test may have changed the login. */
+async function readKeys(
+  context: Context,
+  options: ClientPortsOptions,
+  { source, standby }: PromotionToUndo,
+): Promise<Keys | undefined> {
+  const { config, logger } = context;
+  const read = async (client: EtcdClient): Promise<Keys> => {
+    const store = new PrimaryStore(client, config.checkpointPrefix, {
+      primary: standby,
+      standby: source,
+    });
+    const { header, kvs } = await client.range({ key: promotionKeyOf(config) });
+    return {
+      term: toNumber(header?.raft_term),
+      mark: tryDecodePromotionKey(kvs[0]?.value ?? EMPTY_BYTES),
+      isPrimary: (await store.read())?.primary === standby,
+    };
+  };
+  try {
+    return await readAtAnyMember(context, options, read, AbortSignal.timeout(KEYS_TIMEOUT_MS));
+  } catch (error) {
+    logger.debug({ reason: errorText(error) }, "could not read the standby's keys");
+    return undefined;
+  }
+}

@@ -1,0 +1,15 @@
+import { type Assessment, capitalize } from '../fields/assessment.ts';
+
+export const OUTDATED_ACTION =
+  'Start the instance that was active last. If it is lost, restart this one with an empty --data-dir';
+
+/** Suggests no command and no move of clients, since this instance does not know the pair's state. */
+export function assessOutdated(reason: string): Assessment {
+  return {
+    kind: 'outdated',
+    state: 'bad',
+    text: 'This instance has missed later operations: leave the clients where they are',
+    detail: `${capitalize(reason)}.`,
+    action: `${OUTDATED_ACTION}.`,
+  };
+}

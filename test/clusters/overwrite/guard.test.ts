@@ -1,0 +1,92 @@
+import { expect, test } from 'vitest';
+import type { Evidence, UndoEvidence } from '../../../src/clusters/overwrite/evidence.ts';
+import {
+  findObjection,
+  guardOverwrite,
+  type Objection,
+} from '../../../src/clusters/overwrite/guard.ts';
+import { type ClusterView, unseen } from '../../../src/clusters/primary/decide.ts';
+
+const [OLD, PROMOTED] = [0xan, 0xbn];
+
+function undo(found: Partial<UndoEvidence>): Evidence {
+  return { kind: 'undo', isRehearsal: true, mark: undefined, ...found };
+}
+
+function naming(primary: bigint, epoch: number): Partial<ClusterView> {
+  const standby = primary === OLD ? PROMOTED : OLD;
+  return { records: [{ primary, standby, epoch, cause: 'promotion', isOpen: true }] };
+}
+
+function failback(
+  old: Partial<ClusterView>,
+  promoted: Partial<ClusterView>,
+  wasLed = false,
+): Evidence {
+  const pair = {
+    source: { ...unseen(OLD), ...old },
+    destination: { ...unseen(PROMOTED), ...promoted },
+  };
+  return { kind: 'failback', pair, wasLed };
+}
+
+function seeding(revision: number): Evidence {
+  return { kind: 'seeding', revision, sourceRevision: 10, saved: { from: 100, to: 120 } };
+}
+
+const ALLOWED: Record<string, Evidence> = {
+  'a rehearsal with its mark': undo({ mark: 'same' }),
+  'a rehearsal at a former primary': undo({ mark: 'same', isPrimary: true }),
+  'a rehearsal whose keys were deleted': undo({ trace: 'present' }),
+  'an undo behind its own fence': undo({ heldBy: 'this-undo' }),
+  'the undo of a real promotion': undo({ isRehearsal: false, trace: 'present', isPrimary: true }),
+  'a failback after the latest promotion': failback(naming(OLD, 1), naming(PROMOTED, 2)),
+  "a failback after an earlier release's promotion": failback({}, {}),
+  'the resync of a standby': { kind: 'resync', isFollowing: true, isPrimary: false },
+  'seeding a standby that has nothing newer': seeding(10),
+  'seeding over saved data': seeding(120),
+};
+
+const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
+  unproven: {
+    'an undo without any evidence': undo({}),
+    'a failback to a cluster that has been led since': failback({}, naming(PROMOTED, 2), true),
+    'a resync without a checkpoint': { kind: 'resync', isFollowing: false, isPrimary: false },
+  },
+  outdated: {
+    'an undo after another seeding': undo({ trace: 'erased' }),
+    'an undo that another instance has completed': undo({ trace: 'erased', heldBy: 'this-undo' }),
+    "an undo behind another's fence": undo({ trace: 'present', heldBy: 'another' }),
+    'an undo during a later rehearsal': undo({ mark: 'other-rehearsal', trace: 'present' }),
+    'seeding over newer data': seeding(11),
+    'seeding over writes since the save': seeding(121),
+  },
+  primary: {
+    "the undo of a rehearsal's promoted data": undo({ mark: 'other-promotion', trace: 'present' }),
+    'the undo of a rehearsal at the recorded primary': undo({ trace: 'present', isPrimary: true }),
+    'the undo of an earlier promotion': undo({
+      isRehearsal: false,
+      trace: 'erased',
+      isPrimary: true,
+    }),
+    'a failback to the later primary': failback(naming(OLD, 3), naming(PROMOTED, 2)),
+    'a failback from a rehearsal': failback(
+      {},
+      { follows: [{ source: OLD, state: 'rehearsing' }] },
+    ),
+    'a failback from a standby': failback({}, { follows: [{ source: OLD, state: 'following' }] }),
+    'the resync of the primary': { kind: 'resync', isFollowing: false, isPrimary: true },
+  },
+};
+
+test.for(Object.entries(ALLOWED))('allows %s', ([, evidence]) => {
+  expect(findObjection(evidence)).toBeUndefined();
+});
+
+for (const [kind, cases] of Object.entries(REFUSED))
+  test.for(Object.entries(cases))(`refuses %s as ${kind}`, ([, evidence]) => {
+    const objection = findObjection(evidence);
+    expect(objection?.kind).toBe(kind);
+    expect(() => guardOverwrite(evidence, 'ADOPTION_REFUSED')).toThrow(objection?.reason);
+    expect(findObjection(evidence, true)).toEqual(kind === 'unproven' ? undefined : objection);
+  });

@@ -1,0 +1,163 @@
+// @module-tag ci
+
+import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { binariesFor } from '../../kit/binaries.ts';
+import { longTest } from '../../kit/long.ts';
+import { Program } from '../../kit/program.ts';
+import { ReplicaPair } from '../../kit/replica-pair.ts';
+import { suggestedCommands } from '../../kit/suggested-commands.ts';
+import { until } from '../../kit/until.ts';
+import { command, succeed } from '../../replica/kit/operator.ts';
+
+const UNDO = ['promote', '--undo', '--yes'];
+const FAIL_OVER = ['promote', '--accept-loss'];
+const REHEARSE = ['promote', '--rehearsal', '--yes'];
+const DELETE_OWN_KEYS = ['del', '__etcd_syncer__/', '--prefix'];
+
+async function pairAfter(
+  args: readonly string[],
+  version: Parameters<typeof binariesFor>[0] = '3.6',
+): Promise<ReplicaPair> {
+  const pair = await ReplicaPair.start({
+    programs: await binariesFor(version),
+    syncerArgs: ['--after-promote'],
+  });
+  onTestFinished(() => pair[Symbol.asyncDispose]());
+  await pair.source.etcdctl(['put', 'shared', '1']);
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  await pair.untilEqual();
+  await succeed(pair, ...args);
+  return pair;
+}
+
+async function restart({ syncer }: ReplicaPair, meanwhile: () => unknown): Promise<void> {
+  await syncer.kill();
+  await meanwhile();
+  syncer.start();
+  await syncer.until(({ phase }) => phase !== 'starting' && phase !== 'seating');
+}
+
+/** Copies the data directory. The result restarts the service on it, like an instance that has slept. */
+async function fallAsleep(pair: ReplicaPair): Promise<() => Promise<void>> {
+  const { dataDir } = pair.syncer;
+  const copy = `${dataDir}-asleep`;
+  onTestFinished(() => rmSync(copy, { recursive: true, force: true }));
+  await restart(pair, () =>
+    cpSync(dataDir, copy, { recursive: true, filter: path => !statSync(path).isSocket() }),
+  );
+  return () =>
+    restart(pair, () => {
+      rmSync(dataDir, { recursive: true });
+      renameSync(copy, dataDir);
+    });
+}
+
+async function standbyIdFlag(pair: ReplicaPair): Promise<string> {
+  const { plan } = JSON.parse(await succeed(pair, 'promote', '--undo', '--dry-run', '--json'));
+  return `--cluster-id=${plan.standby_cluster_id}`;
+}
+
+async function expectRefusal(
+  pair: ReplicaPair,
+  args: readonly string[],
+  reason: RegExp,
+): Promise<void> {
+  const { code, output } = await command(pair, ...args);
+  expect(output).toMatch(reason);
+  expect(code).not.toBe(0);
+}
+
+async function expectOutdated({ syncer }: ReplicaPair): Promise<void> {
+  await syncer.until(({ verdict }) => verdict?.text.includes('missed later operations') === true);
+  expect(suggestedCommands(await syncer.status())).toEqual([]);
+}
+
+async function missRehearsalEnd(version: Parameters<typeof binariesFor>[0]): Promise<void> {
+  const pair = await pairAfter(REHEARSE, version);
+  const id = await standbyIdFlag(pair);
+  const wake = await fallAsleep(pair);
+  const { header } = JSON.parse(await pair.ctl(['del', '', '--from-key', '-w', 'json']));
+  await pair.ctl(['compact', String(header.revision)]);
+  await succeed(pair, ...FAIL_OVER);
+  await pair.ctl(['put', 'shared', '2']);
+  await pair.ctl(DELETE_OWN_KEYS);
+
+  await wake();
+  await expectOutdated(pair);
+  for (const args of [FAIL_OVER, [...UNDO, id], [...UNDO, '--dry-run']])
+    await expectRefusal(pair, args, /seeded again/);
+  expect(await pair.ctl(['get', 'shared'])).toBe('shared\n2\n');
+}
+
+describe('the guard in replica mode', { retry: 0 }, () => {
+  test('tells a rehearsal from a later failover without any key', () => missRehearsalEnd('3.6'));
+  for (const version of ['3.5', '3.7'] as const)
+    longTest(`does so on etcd ${version}`, () => missRehearsalEnd(version));
+
+  longTest("protects a rehearsal's data that --standby-only has promoted", async () => {
+    const pair = await pairAfter(REHEARSE);
+    await restart(pair, async () => {
+      const peers = `--standby-peers=${pair.members[0]?.peerUrl}`;
+      await succeed(
+        pair,
+        ...FAIL_OVER,
+        '--standby-only',
+        '--accept-incomplete',
+        '--mode=replica',
+        peers,
+      );
+      await pair.ctl(['put', 'shared', '2']);
+      await pair.ctl(DELETE_OWN_KEYS);
+    });
+    await command(pair, ...FAIL_OVER);
+    await expectRefusal(pair, UNDO, /--cluster-id=/);
+    expect(await pair.ctl(['get', 'shared'])).toBe('shared\n2\n');
+    expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
+  });
+
+  longTest('ends a rehearsal without proof only with --cluster-id', async () => {
+    const pair = await pairAfter(REHEARSE);
+    await pair.ctl(DELETE_OWN_KEYS);
+    await restart(pair, () => {
+      for (const name of ['standby.json', 'switchover.json']) {
+        const path = join(pair.syncer.dataDir, name);
+        writeFileSync(
+          path,
+          readFileSync(path, 'utf8').replace(/"(leader|removedId)": ?"\w+",/, ''),
+        );
+      }
+    });
+    for (const args of [FAIL_OVER, UNDO]) await expectRefusal(pair, args, /does not prove/);
+    await succeed(pair, ...UNDO, await standbyIdFlag(pair));
+    await pair.untilEqual();
+  });
+
+  for (const step of ['adopting', 'seeding'])
+    longTest(`does not resume an undo that was ${step} before a later failover`, async () => {
+      const pair = await pairAfter(REHEARSE);
+      await using undo = new Program([...UNDO, ...pair.operatorArgs]);
+      await until(() => pair.syncer.output.includes(`"step":"${step}"`), step);
+      const wake = await fallAsleep(pair);
+      await undo.kill();
+      await pair.syncer.caughtUp();
+      await succeed(pair, ...REHEARSE);
+      await succeed(pair, ...FAIL_OVER);
+      await pair.ctl(['put', 'shared', '2']);
+      await wake();
+      await pair.syncer.until(({ phase }) => phase === 'promoted' || phase === 'replicating');
+      expect(await pair.ctl(['get', 'shared'])).toBe('shared\n2\n');
+    });
+
+  longTest('does not fail back from a later rehearsal', async () => {
+    const pair = await pairAfter(FAIL_OVER);
+    const wake = await fallAsleep(pair);
+    await succeed(pair, ...UNDO, await standbyIdFlag(pair));
+    await succeed(pair, ...REHEARSE);
+    await wake();
+    await expectOutdated(pair);
+    await expectRefusal(pair, ['failback', '--dry-run'], /old source is the primary again/);
+  });
+});
