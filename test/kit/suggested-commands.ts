@@ -6,5 +6,5 @@ export type SuggestedCommand = (typeof COMMANDS)[number];
 /** Returns the commands in a verdict's advice that can overwrite a cluster. */
 export function suggestedCommands(status: Status | undefined): SuggestedCommand[] {
   const advice = status?.verdict?.action ?? '';
-  return COMMANDS.filter(command => advice.includes(`\`etcd-syncer ${command}\``));
+  return COMMANDS.filter(command => advice.includes(`\`etcd-syncer ${command}`));
 }

@@ -24,7 +24,11 @@ async function promote(mirror: Mirror, args: readonly string[]): Promise<Context
   syncer.start();
   await syncer.caughtUp();
   await command(args);
-  const flags = { sourceEndpoints: source.endpoints.join(), destEndpoints: standby.endpoints.join(), dataDir: syncer.dataDir };
+  const flags = {
+    sourceEndpoints: source.endpoints.join(),
+    destEndpoints: standby.endpoints.join(),
+    dataDir: syncer.dataDir,
+  };
   return contextOf(loadConfig(flags, {}), pino({ level: 'silent' }));
 }
 

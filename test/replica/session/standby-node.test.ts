@@ -31,6 +31,8 @@ interface Snapshots {
   /** A snapshot that the source's leader has sent. */
   readonly held?: { readonly index: number; readonly revision: number };
   readonly standbyRevision?: number;
+  /** True during an undo that another instance has completed. */
+  readonly isLateUndo?: boolean;
   /** Returns the member's etcd version. */
   readonly version?: () => string;
   readonly hasAuth?: boolean;
@@ -52,6 +54,7 @@ function newStandby({
   committed,
   held,
   standbyRevision = 50,
+  isLateUndo = false,
   version = () => '3.6.0',
   hasAuth = false,
   sendReset,
@@ -131,6 +134,8 @@ function newStandby({
     guardsOf: () => ({ checksNested: false, isAwaited: () => false }),
     versionOf: version,
     highestRevision: async () => standbyRevision,
+    isUndoing: () => isLateUndo,
+    findErasedPromotion: async () => 1_000,
     logger: pino({ enabled: false }),
     forward: undefined,
     isSourceLost: () => false,
@@ -268,6 +273,23 @@ test('a standby that is ahead of the source is left unchanged', async () => {
   await advanceUntil(() => standby.failures.length > 0, 'the node to fail');
   expect(standby.failures.map(({ code }) => code)).toEqual(['STANDBY_AHEAD']);
   expect(standby.sent).toEqual([]);
+});
+
+test("a late undo seeds only once the log can cover the standby's revisions", async () => {
+  let logEnd = 100;
+  const held = { index: 100, revision: 40 };
+  using standby = newStandby({
+    held,
+    next: () => held,
+    logEnd: () => logEnd,
+    committed: () => logEnd,
+    isLateUndo: true,
+  });
+  const { sent, notes } = standby;
+  await advanceUntil(() => sent.length + notes.length > 0, 'a snapshot or a refusal');
+  expect([sent, notes[0]?.code]).toEqual([[], 'STANDBY_SNAPSHOT_OLD']);
+  logEnd = 110;
+  await advanceUntil(() => sent.length > 0, 'a snapshot');
 });
 
 test('a failover fails with the reason when the members cannot store its snapshot', async () => {

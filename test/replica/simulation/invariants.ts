@@ -53,6 +53,8 @@ export class Invariants {
   allowsSnapshots = true;
   /** True while a process may be running on an outdated copy of its data directory. */
   allowsRefusals = false;
+  /** An instance that has slept, and may store a step again that the clusters have long passed. */
+  sleeper: Host | undefined;
   /** The cluster that is meant to have a leader of its own: before an adoption, or after a release. */
   independent: Cluster | undefined;
   readonly #world: World;
@@ -85,7 +87,7 @@ export class Invariants {
       if (event === 'down') this.#failover?.requestedAt.delete(host);
       if (event === 'after failback seeding') this.#fenceOldSource();
       if (event === 'after adoption preparing') this.#fenceAdopted();
-      if (event === 'after undo seeding') this.#fenceUndone();
+      if (event === 'after undo seeding' && host !== this.sleeper) this.#fenceUndone();
     });
   }
 

@@ -16,6 +16,7 @@ import { crashPointsOf, OPERATIONS } from './plan.ts';
 import { insist, launch, RELEASE, STANDBY_ONLY } from './recovery.ts';
 import { Resizer } from './resize.ts';
 import { BEGIN, randomSchedule } from './schedule.ts';
+import { type SleepPoint, sleepThroughOperations } from './sleeper.ts';
 import type { World } from './world.ts';
 
 /** Scripts for orders of events that random schedules rarely produce, or cannot judge. */
@@ -671,6 +672,10 @@ export const SCENARIOS = {
     await operator.converge();
   },
 
+  'asleep-until-failover': (world: World) => sleepThrough(world, 'rehearsal', 'failover'),
+  'asleep-in-undo': (world: World) => sleepThrough(world, 'own undo', 'failover'),
+  'asleep-until-rehearsal': (world: World) => sleepThrough(world, 'rehearsal', 'rehearsal'),
+
   'undo-seeding-unknown-to-one': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2, 1, 3);
     const [, standby] = world.clusters;
@@ -782,6 +787,16 @@ async function setUpWith(
   await operator.converge();
   const { active } = operator;
   return { operator, active, passive: world.instances.find(each => each !== active) ?? active };
+}
+
+async function sleepThrough(world: World, from: SleepPoint, to: SleepPoint): Promise<void> {
+  const { operator } = await setUp(world, 2);
+  await sleepThroughOperations(
+    { world, operator, faults: new Faults(world, operator, []) },
+    from,
+    to,
+  );
+  await operator.converge();
 }
 
 /** Loses the source while one of its members lags behind the changes of a switchover's step. */

@@ -12,7 +12,10 @@ const MAX_SEEDS = 60;
 /** A scenario's races do not occur with every seed. */
 const SCENARIO_SEEDS = IS_NIGHTLY ? [1, 2, 3] : [1, 2];
 
-const TITLES: Readonly<Record<ScenarioName, string>> = {
+/** test/clusters/overwrite runs the others. */
+type Name = Exclude<ScenarioName, `asleep-${string}`>;
+
+const TITLES: Readonly<Record<Name, string>> = {
   'no-faults': 'without faults, every operation succeeds and a switchover needs no snapshot',
   'write-at-lone-leader': 'a write that only the leader has is neither committed nor fenced in',
   'stop-while-planning': 'a stop during the plan refuses the switchover, without an internal error',
@@ -92,7 +95,7 @@ beforeAll(async () => {
 
 afterAll(() => simulation[Symbol.asyncDispose]());
 
-for (const scenario of Object.keys(TITLES) as ScenarioName[]) {
+for (const scenario of Object.keys(TITLES) as Name[]) {
   test(TITLES[scenario], async () => {
     for (const seed of SCENARIO_SEEDS) {
       const { failure } = await simulation.run({ seed, scenario });

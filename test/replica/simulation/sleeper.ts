@@ -9,22 +9,29 @@ import type { Cluster } from './world.ts';
 
 /** Long enough for a takeover, and for any operation that the instance begins. */
 const ALONE_MS = 15_000;
+const CATCH_UP_MS = 3_000;
 
-export const SLEEP_POINTS = ['rehearsal', 'undo', 'failover', 'replication'] as const;
-type SleepPoint = (typeof SLEEP_POINTS)[number];
+export const SLEEP_POINTS = ['rehearsal', 'undo', 'own undo', 'failover', 'replication'] as const;
+const LAST_POINTS = ['failover', 'failover', 'rehearsal', 'replication'] as const;
+export type SleepPoint = (typeof SLEEP_POINTS)[number];
 
 /**
  * One of two instances is down while the other takes the pair through several operations. It returns
  * alone, and the operator runs a command that its status suggests. The primary must keep its data.
  */
-export async function sleepThroughOperations(stage: Stage, point: SleepPoint): Promise<void> {
+export async function sleepThroughOperations(
+  stage: Stage,
+  point: SleepPoint,
+  last: SleepPoint = stage.world.dice.pick(LAST_POINTS),
+): Promise<void> {
   const { world, operator, faults } = stage;
   const { dice, instances, invariants } = world;
   faults.stop();
   await operator.converge();
   await reach(stage, point);
-  const [sleeper, other] = dice.shuffled(instances);
-  assert(sleeper && other, 'it needs two instances');
+  const sleeper = point === 'own undo' ? operator.active : dice.pick(instances);
+  const other = instances.find(each => each !== sleeper);
+  assert(other, 'it needs two instances');
   world.note(`asleep during ${point}`, sleeper);
   setAbsent(sleeper, true);
   // A failback needs every instance.
@@ -35,29 +42,36 @@ export async function sleepThroughOperations(stage: Stage, point: SleepPoint): P
     operator.undoesPromotions = true;
     await operator.converge();
   }
-  await reach(stage, dice.pick(['failover', 'failover', 'rehearsal', 'replication'] as const));
+  await reach(stage, last);
   const { primary } = invariants;
   const key = await writeAt(stage, primary);
 
   setAbsent(other, true);
   invariants.allowsRefusals = true;
+  invariants.sleeper = sleeper;
   setAbsent(sleeper, false);
   await world.sleep(ALONE_MS);
   const { status } = sleeper;
   const commands = suggestedCommands(status);
   if (commands.length > 0) await operator.obey(sleeper, dice.pick(commands));
+  // The guard must also hold against an operator who does not ask `status`.
+  else if (status?.outdated !== undefined)
+    assert(!(await operator.undo(sleeper)), `${sleeper.name} has begun an outdated undo`);
   await world.sleep(ALONE_MS);
   assert(hasKey(primary, key), `${sleeper.name} has rolled the primary back`);
   await writeAt(stage, primary);
-  if (point === 'rehearsal' || point === 'undo')
+  if (point === 'rehearsal' || point.endsWith('undo'))
     assert(status?.phase !== 'rehearsing', `${sleeper.name} reports a rehearsal that has ended`);
   setAbsent(other, false);
+  await world.sleep(CATCH_UP_MS);
+  invariants.sleeper = undefined;
 }
 
 async function reach(stage: Stage, point: SleepPoint): Promise<void> {
   const { world, operator } = stage;
-  if (point === 'rehearsal' || point === 'undo') assert(await rehearse(stage), 'no rehearsal');
-  if (point === 'undo') await undoUpToSomeStep(stage);
+  if (point === 'rehearsal' || point.endsWith('undo'))
+    assert(await rehearse(stage), 'no rehearsal');
+  if (point.endsWith('undo')) await undoUpToSomeStep(stage);
   if (point !== 'failover') return;
   const isPromoted = (): boolean =>
     operator.instances.every(({ status }) => status?.phase === 'promoted');
