@@ -25,6 +25,7 @@ export type Situation =
 
 export function situationOf(status: Status): Situation {
   const { phase, ha, old_source, promotion, switchover, source, replicated_at } = status;
+  if (status.outdated !== undefined) return 'superseded';
   if (phase === 'promoting') return promotion?.rehearsal ? 'following' : 'changing';
   if (phase === 'rehearsing' || (phase !== 'promoted' && isRehearsalOpen(status)))
     return 'rehearsing';

@@ -72,7 +72,9 @@ async function expectRefusal(
 
 async function expectOutdated({ syncer }: ReplicaPair): Promise<void> {
   await syncer.until(({ verdict }) => verdict?.text.includes('missed later operations') === true);
-  expect(suggestedCommands(await syncer.status())).toEqual([]);
+  const status = await syncer.status();
+  expect(suggestedCommands(status)).toEqual([]);
+  expect(status.overview?.primary.state).toBe('unknown');
 }
 
 async function missRehearsalEnd(version: Parameters<typeof binariesFor>[0]): Promise<void> {
