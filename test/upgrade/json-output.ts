@@ -31,6 +31,7 @@ type StoppedSample = keyof typeof WITHOUT_INSTANCE;
 
 export const CONFIGURATIONS = [
   ...(['raft', 'watch', 'zookeeper', 'replica', 'failed-over'] as const),
+  ...(['rehearsing', 'replica-rehearsing'] as const),
   ...(Object.keys(WITHOUT_INSTANCE) as StoppedSample[]),
 ];
 type Configuration = (typeof CONFIGURATIONS)[number];
@@ -50,6 +51,10 @@ export async function listJsonFields(
   if (configuration in WITHOUT_INSTANCE) {
     await using sample = await Sample.restore(`3c29ab0/${configuration}`, program);
     return await listFields(sample, await WITHOUT_INSTANCE[configuration as StoppedSample](sample));
+  }
+  if (configuration.endsWith('rehearsing')) {
+    await using sample = await Sample.restore(`0061478/${configuration}`, program);
+    return await listRehearsalFields(sample);
   }
   await using sample = await Sample.restore(`10dfc38/${configuration}`, program);
   if (configuration === 'failed-over') return await listRoleChangeFields(sample);
@@ -88,6 +93,17 @@ async function listRoleChangeFields(sample: Sample): Promise<Record<string, Fiel
     }
   }
   return fields;
+}
+
+/** Ends the sample's rehearsal, and starts another. */
+async function listRehearsalFields(sample: Sample): Promise<Record<string, Fields>> {
+  const syncer = await sample.run();
+  await syncer.until(({ phase }) => phase === 'rehearsing');
+  const promote = ['promote', '--yes', ...sample.runFlags()];
+  return await listFields(sample, {
+    'promote --undo': [...promote, '--undo'],
+    'promote --rehearsal': [...promote, '--rehearsal', ...sample.promotionFlags],
+  });
 }
 
 async function commandsFor(configuration: Configuration, sample: Sample): Promise<Commands> {

@@ -2,15 +2,17 @@
 
 // Upgrades in mirror mode around a failover, a failback or an undo, from the samples of
 // scripts/mirror-recipes.ts. The tests assert only what an operator can observe.
-import { readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../kit/long.ts';
 import { until } from '../kit/until.ts';
 import { KEEP_HISTORY, listWrites, restoredValue } from './history-commands.ts';
 import { changedKeys, expectEqual, expectReplicating, meter, NEW_KEY } from './mirror-checks.ts';
 import { DATA, FAR_LESS_THAN_A_COPY, LEASED, Sample } from './sample.ts';
+import { savedValues, valuesIn } from './saved-writes.ts';
+import { testFrom } from './test-from.ts';
 
+const RELEASES = { '3c29ab0': test, '0061478': longTest };
+const WITH_DIRECTION_AND_NAMES = { '34c12d7': longTest, '0061478': test };
 const FOLLOWED = `${DATA}followed`;
 /** Written to the old source after the promotion. */
 const LOST = `${DATA}lost`;
@@ -23,144 +25,161 @@ async function expectReversed(sample: Sample): Promise<void> {
   const replicates = async (): Promise<undefined> => {
     await destination.put(NEW_KEY, 'after the upgrade');
     await source.untilValue(NEW_KEY, 'after the upgrade');
-    await until(async () => {
-      const { stdout } = await sample.command(['status', '--json', ...flags]);
-      return JSON.parse(stdout).phase === 'replicating';
-    }, 'the phase `replicating`');
+    await sample.untilReplicating(flags);
   };
   expect(await Promise.race([service, replicates()]), 'the exit of run').toBeUndefined();
   expect((await source.membership()).learnerUrls).toEqual([]);
   expect((await destination.membership()).learnerUrls).toEqual([sample.learnerUrl()]);
 }
 
-/** Returns the values that the failback has saved, in order. */
-function savedValues(sample: Sample): string[] {
-  const folders = readdirSync(sample.dataDir()).filter(name => name.startsWith('failback-'));
-  expect(folders).toHaveLength(1);
-  return valuesIn(join(sample.dataDir(), ...folders, 'changes.jsonl'));
-}
+describe.concurrent('run with the configuration that a failback wrote', () => {
+  testFrom(
+    RELEASES,
+    'checkpoint 5: it overwrites the old source, and keeps the saved writes',
+    async release => {
+      await using sample = await Sample.restore(`${release}/mirror-failback`);
+      expect(await sample.checkpointFormat(sample.source)).toBe(5);
+      expect((await sample.source.get(LOST))?.value).toBe('yes');
+      await expectReversed(sample);
+      expect(await sample.source.get(LOST)).toBeUndefined();
+      await expectEqual(sample);
+      expect(savedValues(sample)).toEqual(['yes']);
+    },
+  );
 
-function valuesIn(file: string): string[] {
-  const lines = readFileSync(file, 'utf8').trim().split('\n');
-  return lines.map(line => atob(JSON.parse(line).value_base64));
-}
+  testFrom(
+    RELEASES,
+    'checkpoint 5: it does not overwrite a write that was not saved',
+    async release => {
+      await using sample = await Sample.restore(`${release}/mirror-failback`);
+      await sample.source.put(LOST, 'after the save');
+      const before = await sample.source.keys(DATA);
+      const interrupt = new AbortController();
+      const flags = sample.reverseConfigFlags();
+      const service = sample.command(['run', ...flags], interrupt.signal);
+      await until(async () => {
+        const { stdout } = await sample.command(['status', '--json', ...flags]);
+        return stdout.includes('FAILBACK_UNSAVED_WRITES');
+      }, 'the error code');
+      interrupt.abort();
+      await service;
+      expect(await sample.source.keys(DATA)).toEqual(before);
+    },
+  );
 
-describe.concurrent('3c29ab0: run with the configuration that a failback wrote', () => {
-  test('checkpoint 5: it overwrites the old source, and keeps the saved writes', async () => {
-    await using sample = await Sample.restore('3c29ab0/mirror-failback');
-    expect(await sample.checkpointFormat(sample.source)).toBe(5);
-    expect((await sample.source.get(LOST))?.value).toBe('yes');
-    await expectReversed(sample);
-    expect(await sample.source.get(LOST)).toBeUndefined();
-    await expectEqual(sample);
-    expect(savedValues(sample)).toEqual(['yes']);
-  });
+  testFrom(
+    RELEASES,
+    'a pair that already runs with it continues without a new copy',
+    async release => {
+      await using sample = await Sample.restore(`${release}/mirror-reversed`);
+      const { source, destination } = sample;
+      const before = await source.keys(DATA);
+      const members = await destination.memberIds();
+      const meters = [await meter(source), await meter(destination)];
+      await expectReversed(sample);
+      for (const sent of meters) expect(await sent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
+      expect(await destination.memberIds()).toEqual(members);
+      expect(changedKeys(before, await source.keys(DATA))).toEqual([NEW_KEY]);
+      await expectEqual(sample);
+    },
+  );
+});
 
-  test('checkpoint 5: it does not overwrite a write that was not saved', async () => {
-    await using sample = await Sample.restore('3c29ab0/mirror-failback');
-    await sample.source.put(LOST, 'after the save');
-    const before = await sample.source.keys(DATA);
-    const interrupt = new AbortController();
-    const flags = sample.reverseConfigFlags();
-    const service = sample.command(['run', ...flags], interrupt.signal);
-    await until(async () => {
-      const { stdout } = await sample.command(['status', '--json', ...flags]);
-      return stdout.includes('FAILBACK_UNSAVED_WRITES');
-    }, 'the error code');
-    interrupt.abort();
-    await service;
-    expect(await sample.source.keys(DATA)).toEqual(before);
-  });
+describe.concurrent('after a promotion', () => {
+  testFrom(
+    RELEASES,
+    'checkpoint 6 stops run, and promote --standby-only finishes',
+    async release => {
+      await using sample = await Sample.restore(`${release}/promoting-standby-only`);
+      const { source, destination } = sample;
+      expect(await sample.checkpointFormat()).toBe(6);
+      const before = await destination.keys(DATA);
+      const refused = await sample.run();
+      await until(() => refused.output.includes('DEST_CHECKPOINT_FORMAT'), 'the error code');
+      await refused.kill();
+      expect(await destination.keys(DATA)).toEqual(before);
 
-  test('a pair that already runs with it continues without a new copy', async () => {
-    await using sample = await Sample.restore('3c29ab0/mirror-reversed');
+      const promote = ['promote', '--standby-only', '--accept-loss', '--bump-limit=0'];
+      const flags = ['--json', `--dest-endpoints=${destination.clientUrl}`];
+      const promotion = sample.command([...promote, ...flags]);
+      await until(async () => (await sample.checkpointFormat()) === 2, 'the destination to open');
+      await expectEqual(sample);
+      // The command would otherwise wait minutes for the lease's client.
+      await destination.call('lease/revoke', { ID: (await destination.get(LEASED))?.lease });
+      const { exitCode, stdout, stderr } = await promotion;
+      expect(exitCode, stderr).toBe(0);
+      const revision = (await source.get(FOLLOWED))?.modRevision;
+      expect(JSON.parse(stdout)).toMatchObject({ step: 'done', revision });
+      const promoted = await sample.run();
+      expect(await promoted.exited()).toBe(3);
+      await until(() => promoted.output.includes('DEST_PROMOTED'), 'the error code');
+    },
+  );
+
+  testFrom(
+    RELEASES,
+    'old-source journal 1 continues, and a failback keeps its compacted writes',
+    async release => {
+      await using sample = await Sample.restore(`${release}/old-source-writes`);
+      const common = (await sample.source.get(FOLLOWED))?.modRevision;
+      const syncer = await sample.run(0, ['--after-promote']);
+      const revision = await sample.source.put(LOST, 'third');
+      await syncer.until(({ old_source }) => old_source?.saved?.revision === revision);
+      const saved = (await syncer.status()).old_source?.saved;
+      expect(saved).toMatchObject({ common_revision: common, changes: 3, gaps: [] });
+      expect(valuesIn(saved?.file ?? '')).toEqual(['first', 'second', 'third']);
+      await sample.output(['failback', '--yes', ...sample.runFlags()]);
+      expect(savedValues(sample)).toEqual(['first', 'second', 'third']);
+    },
+  );
+});
+
+testFrom(
+  RELEASES,
+  'timeline 1 continues, and a write from before the upgrade can be undone',
+  async release => {
+    await using sample = await Sample.restore(`${release}/history`);
     const { source, destination } = sample;
-    const before = await source.keys(DATA);
-    const members = await destination.memberIds();
-    const meters = [await meter(source), await meter(destination)];
-    await expectReversed(sample);
-    for (const sent of meters) expect(await sent()).toBeLessThan(FAR_LESS_THAN_A_COPY);
-    expect(await destination.memberIds()).toEqual(members);
-    expect(changedKeys(before, await source.keys(DATA))).toEqual([NEW_KEY]);
-    await expectEqual(sample);
-  });
-});
+    const revision = Number((await source.get(FOLLOWED))?.modRevision);
+    expect(await restoredValue(sample, revision - 1, FOLLOWED)).toBe('yes');
 
-describe.concurrent('3c29ab0: after a promotion', () => {
-  test('checkpoint 6 stops run, and promote --standby-only finishes', async () => {
-    await using sample = await Sample.restore('3c29ab0/promoting-standby-only');
-    const { source, destination } = sample;
-    expect(await sample.checkpointFormat()).toBe(6);
-    const before = await destination.keys(DATA);
-    const refused = await sample.run();
-    await until(() => refused.output.includes('DEST_CHECKPOINT_FORMAT'), 'the error code');
-    await refused.kill();
-    expect(await destination.keys(DATA)).toEqual(before);
+    await expectReplicating(sample, await sample.run(0, [KEEP_HISTORY]));
+    const flags = [`--data-dir=${sample.dataDir()}`, `--endpoints=${source.clientUrl}`];
+    await sample.output(['undo', `--revisions=${revision}`, '--apply', ...flags]);
+    await destination.untilValue(FOLLOWED, 'yes');
+    await expect
+      .poll(() => listWrites(sample, `--revisions=${revision}..`))
+      .toEqual([
+        { timeline: 1, key: FOLLOWED, value: 'by mistake' },
+        { timeline: 1, key: NEW_KEY, value: 'after the upgrade' },
+        { timeline: 1, key: FOLLOWED, value: 'yes' },
+      ]);
+  },
+);
 
-    const promote = ['promote', '--standby-only', '--accept-loss', '--bump-limit=0'];
-    const flags = ['--json', `--dest-endpoints=${destination.clientUrl}`];
-    const promotion = sample.command([...promote, ...flags]);
-    await until(async () => (await sample.checkpointFormat()) === 2, 'the destination to open');
-    await expectEqual(sample);
-    // The command would otherwise wait minutes for the lease's client.
-    await destination.call('lease/revoke', { ID: (await destination.get(LEASED))?.lease });
-    const { exitCode, stdout, stderr } = await promotion;
-    expect(exitCode, stderr).toBe(0);
-    const revision = (await source.get(FOLLOWED))?.modRevision;
-    expect(JSON.parse(stdout)).toMatchObject({ step: 'done', revision });
-    const promoted = await sample.run();
-    expect(await promoted.exited()).toBe(3);
-    await until(() => promoted.output.includes('DEST_PROMOTED'), 'the error code');
-  });
+testFrom(
+  WITH_DIRECTION_AND_NAMES,
+  'direction 1: the original options continue the reversed direction',
+  async release => {
+    await using sample = await Sample.restore(`${release}/mirror-reversed-in-place`);
+    const { source: standby, destination: primary } = sample;
+    const before = await standby.keys(DATA);
+    const members = await primary.memberIds();
+    await (await sample.run()).caughtUp();
+    await primary.put(NEW_KEY, 'after the upgrade');
+    await standby.untilValue(NEW_KEY, 'after the upgrade');
+    expect(await primary.memberIds()).toEqual(members);
+    expect(changedKeys(before, await standby.keys(DATA))).toEqual([NEW_KEY]);
+  },
+);
 
-  test('old-source journal 1 continues, and a failback keeps its compacted writes', async () => {
-    await using sample = await Sample.restore('3c29ab0/old-source-writes');
-    const common = (await sample.source.get(FOLLOWED))?.modRevision;
-    const syncer = await sample.run(0, ['--after-promote']);
-    const revision = await sample.source.put(LOST, 'third');
-    await syncer.until(({ old_source }) => old_source?.saved?.revision === revision);
-    const saved = (await syncer.status()).old_source?.saved;
-    expect(saved).toMatchObject({ common_revision: common, changes: 3, gaps: [] });
-    expect(valuesIn(saved?.file ?? '')).toEqual(['first', 'second', 'third']);
-    await sample.output(['failback', '--yes', ...sample.runFlags()]);
-    expect(savedValues(sample)).toEqual(['first', 'second', 'third']);
-  });
-});
-
-test('3c29ab0: timeline 1 continues, and a write from before the upgrade can be undone', async () => {
-  await using sample = await Sample.restore('3c29ab0/history');
-  const { source, destination } = sample;
-  const revision = Number((await source.get(FOLLOWED))?.modRevision);
-  expect(await restoredValue(sample, revision - 1, FOLLOWED)).toBe('yes');
-
-  await expectReplicating(sample, await sample.run(0, [KEEP_HISTORY]));
-  const flags = [`--data-dir=${sample.dataDir()}`, `--endpoints=${source.clientUrl}`];
-  await sample.output(['undo', `--revisions=${revision}`, '--apply', ...flags]);
-  await destination.untilValue(FOLLOWED, 'yes');
-  await expect
-    .poll(() => listWrites(sample, `--revisions=${revision}..`))
-    .toEqual([
-      { timeline: 1, key: FOLLOWED, value: 'by mistake' },
-      { timeline: 1, key: NEW_KEY, value: 'after the upgrade' },
-      { timeline: 1, key: FOLLOWED, value: 'yes' },
-    ]);
-});
-
-longTest('34c12d7: direction 1: the original options continue the reversed direction', async () => {
-  await using sample = await Sample.restore('34c12d7/mirror-reversed-in-place');
-  const { source: standby, destination: primary } = sample;
-  const before = await standby.keys(DATA);
-  const members = await primary.memberIds();
-  await (await sample.run()).caughtUp();
-  await primary.put(NEW_KEY, 'after the upgrade');
-  await standby.untilValue(NEW_KEY, 'after the upgrade');
-  expect(await primary.memberIds()).toEqual(members);
-  expect(changedKeys(before, await standby.keys(DATA))).toEqual([NEW_KEY]);
-});
-
-longTest('34c12d7: member names 1: the status names the members of a lost source', async () => {
-  await using sample = await Sample.restore('34c12d7/rehearsing');
-  await sample.source.stop();
-  const syncer = await sample.run();
-  await syncer.until(({ member_lists }) => member_lists?.source.members[0]?.name === 'source');
-});
+testFrom(
+  WITH_DIRECTION_AND_NAMES,
+  'member names 1: the status names the members of a lost source',
+  async release => {
+    await using sample = await Sample.restore(`${release}/rehearsing`);
+    await sample.source.stop();
+    const syncer = await sample.run();
+    await syncer.until(({ member_lists }) => member_lists?.source.members[0]?.name === 'source');
+  },
+);

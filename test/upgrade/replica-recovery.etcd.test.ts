@@ -16,69 +16,90 @@ import {
 import { DATA, Sample } from './sample.ts';
 import { testFrom } from './test-from.ts';
 
+const RELEASES = { '3c29ab0': test, '0061478': longTest };
 const FOLLOWED = `${DATA}followed`;
 
-describe.concurrent('3c29ab0: replication continues without a snapshot', () => {
+describe.concurrent('replication continues without a snapshot', () => {
   // A standby that has started without a leader does not list its members at the client port.
-  test('known members 1: an adopted standby is found without --standby-peers', async () => {
-    await using sample = await Sample.restore('3c29ab0/adopted');
-    const syncer = await resumeBacklog(sample, sample.source, sample.destination);
-    await expectReplicating(sample, syncer, 0);
-    await sample.perform('switchover');
-    await expectReplicating(sample, syncer, 1);
-    await expectNotSeeded(sample.source, sample.destination);
-  });
+  testFrom(
+    RELEASES,
+    'known members 1: an adopted standby is found without --standby-peers',
+    async release => {
+      await using sample = await Sample.restore(`${release}/adopted`);
+      const syncer = await resumeBacklog(sample, sample.source, sample.destination);
+      await expectReplicating(sample, syncer, 0);
+      await sample.perform('switchover');
+      await expectReplicating(sample, syncer, 1);
+      await expectNotSeeded(sample.source, sample.destination);
+    },
+  );
 
-  test('replica record 2: the standby receives a backlog that spans omitted entries', async () => {
-    await using sample = await Sample.restore('3c29ab0/replica-omitted-entries');
-    const syncer = await resumeBacklog(sample, sample.source, sample.destination);
-    await expectReplicating(sample, syncer, 0);
-    await expectNotSeeded(sample.destination);
-  });
+  testFrom(
+    RELEASES,
+    'replica record 2: the standby receives a backlog that spans omitted entries',
+    async release => {
+      await using sample = await Sample.restore(`${release}/replica-omitted-entries`);
+      const syncer = await resumeBacklog(sample, sample.source, sample.destination);
+      await expectReplicating(sample, syncer, 0);
+      await expectNotSeeded(sample.destination);
+    },
+  );
 });
 
-describe.concurrent('3c29ab0: adoption record 1', () => {
-  test('run finishes the adoption of an empty cluster', async () => {
-    await using sample = await Sample.restore('3c29ab0/adopting');
+describe.concurrent('adoption record 1', () => {
+  testFrom(RELEASES, 'run finishes the adoption of an empty cluster', async release => {
+    await using sample = await Sample.restore(`${release}/adopting`);
     await expectReplicating(sample, await sample.run(), 0);
   });
 
-  test('run rolls an overwrite back, and the destination keeps its data', async () => {
-    await using sample = await Sample.restore('3c29ab0/adopting-overwrite');
-    const { source, destination } = sample;
-    const refused = await sample.run();
-    expect(await refused.exited(), refused.output).toBe(3);
-    await until(() => refused.output.includes('ADOPTION_REFUSED'), 'the error code');
-    for (const server of [source, destination])
-      expect(await server.membership()).toEqual({ voters: 1, learnerUrls: [] });
-    await destination.put(`${DATA}writable`, 'yes');
-    expect([...(await destination.keys(DATA)).keys()]).toEqual([`${DATA}own`, `${DATA}writable`]);
-  });
+  testFrom(
+    RELEASES,
+    'run rolls an overwrite back, and the destination keeps its data',
+    async release => {
+      await using sample = await Sample.restore(`${release}/adopting-overwrite`);
+      const { source, destination } = sample;
+      const refused = await sample.run();
+      expect(await refused.exited(), refused.output).toBe(3);
+      await until(() => refused.output.includes('ADOPTION_REFUSED'), 'the error code');
+      for (const server of [source, destination])
+        expect(await server.membership()).toEqual({ voters: 1, learnerUrls: [] });
+      await destination.put(`${DATA}writable`, 'yes');
+      expect([...(await destination.keys(DATA)).keys()]).toEqual([`${DATA}own`, `${DATA}writable`]);
+    },
+  );
 });
 
-describe.concurrent('3c29ab0: promote --standby-only', () => {
-  test('promotion mark 1: it finishes, and reports the revision from before it began', async () => {
-    await using sample = await Sample.restore('3c29ab0/replica-promoting-standby-only');
-    const { source, destination } = sample;
-    const common = Number((await source.get(FOLLOWED))?.modRevision);
-    const flags = ['--mode=replica', `--standby-peers=${destination.peerUrl}`, '--json'];
-    const output = await sample.output(['promote', '--standby-only', '--accept-loss', ...flags]);
-    expect(JSON.parse(output)).toMatchObject({ step: 'done', revision: common });
-    expect(await destination.membership()).toEqual({ voters: 1, learnerUrls: [] });
-    expect(await destination.keys(DATA)).toEqual(await source.keys(DATA));
-    expect(await destination.put(`${DATA}new`, 'yes')).toBeGreaterThan(common + 100_000);
-  });
+describe.concurrent('promote --standby-only', () => {
+  testFrom(
+    RELEASES,
+    'promotion mark 1: it finishes, and reports the revision from before it began',
+    async release => {
+      await using sample = await Sample.restore(`${release}/replica-promoting-standby-only`);
+      const { source, destination } = sample;
+      const common = Number((await source.get(FOLLOWED))?.modRevision);
+      const flags = ['--mode=replica', `--standby-peers=${destination.peerUrl}`, '--json'];
+      const output = await sample.output(['promote', '--standby-only', '--accept-loss', ...flags]);
+      expect(JSON.parse(output)).toMatchObject({ step: 'done', revision: common });
+      expect(await destination.membership()).toEqual({ voters: 1, learnerUrls: [] });
+      expect(await destination.keys(DATA)).toEqual(await source.keys(DATA));
+      expect(await destination.put(`${DATA}new`, 'yes')).toBeGreaterThan(common + 100_000);
+    },
+  );
 
-  test('promotion key 1: a new data directory fails back without --common-revision', async () => {
-    await using sample = await Sample.restore('3c29ab0/replica-promoted-standby-only');
-    const syncer = await sample.run(0, ['--after-promote']);
-    await sample.perform('failback');
-    await expectFailedBack(sample, syncer);
-  });
+  testFrom(
+    RELEASES,
+    'promotion key 1: a new data directory fails back without --common-revision',
+    async release => {
+      await using sample = await Sample.restore(`${release}/replica-promoted-standby-only`);
+      const syncer = await sample.run(0, ['--after-promote']);
+      await sample.perform('failback');
+      await expectFailedBack(sample, syncer);
+    },
+  );
 });
 
-/** The second has a `.switchover` file. */
-const WITH_TIMELINES = { '3c29ab0': test, '34c12d7': longTest };
+/** Those after the first have a `.switchover` file. */
+const WITH_TIMELINES = { '3c29ab0': test, '34c12d7': longTest, '0061478': test };
 
 testFrom(
   WITH_TIMELINES,
