@@ -6,7 +6,15 @@ import { FaultLink } from '../test/kit/fault-link.ts';
 import { until } from '../test/kit/until.ts';
 import { Shell } from '../test/sources/zookeeper/kit/java-client.ts';
 import { BULK, DATA, LEASE_TTL, LEASED, type Sample } from '../test/upgrade/sample.ts';
-import { BULK_KEYS, BULK_VALUE, fillSource, rehearsing, replicate, stop } from './sample-steps.ts';
+import {
+  BULK_KEYS,
+  BULK_VALUE,
+  fillSource,
+  leaveBacklog,
+  rehearsing,
+  replicate,
+  stop,
+} from './sample-steps.ts';
 
 /** One-way delay to the destination, long enough to kill the process between two of its requests. */
 const SLOW = { delayMs: 250 };
@@ -202,6 +210,19 @@ export async function interruptedUndoComparison(sample: Sample): Promise<void> {
     await sample.destination.get(`${DATA}rehearsed`),
     'the kill missed the comparison; record the sample again',
   );
+}
+
+/** Leaves a backlog, and a held grant of a role that was deleted at the destination. */
+export async function withHeldGrant(sample: Sample): Promise<void> {
+  const { source, destination } = sample;
+  await source.call('auth/role/add', { name: 'reader' });
+  await stop(await replicate(sample));
+  const syncer = await sample.run();
+  await syncer.caughtUp();
+  await destination.call('auth/role/delete', { role: 'reader' });
+  await source.call('auth/user/grant', { user: 'alice', role: 'reader' });
+  await until(() => syncer.output.includes('AUTH_HELD'), 'the held grant');
+  await leaveBacklog(syncer, source, destination);
 }
 
 async function slowLinkTo({ destination }: Sample): Promise<FaultLink> {

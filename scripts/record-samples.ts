@@ -20,6 +20,7 @@ import {
   reversedInPlace,
   reversedMirror,
   twoInstances,
+  withHeldGrant,
   withHistory,
   withPendingSnapshot,
   withSavedWrites,
@@ -47,7 +48,7 @@ interface Recipe extends Partial<Pick<Manifest, 'flags'>>, Pick<Manifest, 'confi
 
 /** Add new recipes at the end, because a recipe's position determines its ports. */
 const RECIPES: Readonly<Record<string, Recipe>> = {
-  raft: { configuration: 'raft', flags: ['--dest-keep-users=alice'], record: withBacklog },
+  raft: { configuration: 'raft', record: withHeldGrant },
   'raft-ha': { configuration: 'raft', record: twoInstances },
   watch: { configuration: 'watch', record: withBacklog },
   // Without a prefix, the initial copy would be etcd's database file instead of a file in
