@@ -1,4 +1,4 @@
-import { SyncerError } from '../base/errors/errors.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
@@ -67,14 +67,20 @@ export class FailoverOutlook {
     const sourceId = await config.dataDir.clusterId();
     if (sourceId === undefined)
       throw new SyncerError('PROMOTE_INCONSISTENT', 'this instance has no data of the source yet');
-    await requireRoomForRecords(config.dataDir.path);
     this.#client ??= await destinationCluster(this.#context).connect();
     const client = this.#client;
     const alarm = await findAlarm(client, config.checkpointPrefix);
     if (alarm !== undefined) return answerTo(alarm);
     const checkpoint = await readStandby(client, keyFilterOf(config), sourceId);
     const isConsistent = isCompleteCopy(checkpoint, checkpoint.index);
-    return answerTo(findFailoverBlocker({ isConsistent }));
+    const blocker = findFailoverBlocker({ isConsistent });
+    const committed = this.#host.pipeline()?.committed ?? Number.POSITIVE_INFINITY;
+    if (blocker !== undefined || committed <= checkpoint.index) return answerTo(blocker);
+    // The promotion's records go to the standby, so only a backlog needs the disk.
+    return await requireRoomForRecords(config.dataDir.path).then(
+      () => CAN_FAIL_OVER,
+      error => undecided(`applying a backlog may need disk space, but ${errorText(error)}`),
+    );
   }
 }
 

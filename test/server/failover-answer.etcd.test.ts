@@ -1,0 +1,189 @@
+// @module-tag ci
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import type { ModeName } from '../../src/base/model/configuration.ts';
+import { binariesFor } from '../kit/binaries.ts';
+import { EtcdCluster } from '../kit/cluster.ts';
+import { FaultLink } from '../kit/fault-link.ts';
+import { longTest } from '../kit/long.ts';
+import { Pair } from '../kit/pair.ts';
+import { freePort } from '../kit/ports.ts';
+import { Program } from '../kit/program.ts';
+import { SmallDisk } from '../kit/small-disk.ts';
+import { Syncer, type SyncerOptions } from '../kit/syncer.ts';
+import { HaInstances } from '../replica/kit/ha-instances.ts';
+
+/* "Can fail over", the dry run and the failover must agree. */
+
+const programs = await binariesFor('3.6');
+
+async function run({ dataDir }: Syncer, line: string) {
+  await using program = new Program([...line.split(' '), `--data-dir=${dataDir}`]);
+  return { code: await program.exited(), output: program.stdout + program.stderr };
+}
+
+async function succeed(syncer: Syncer, line: string): Promise<string> {
+  const { code, output } = await run(syncer, line);
+  expect(code, output).toBe(0);
+  return output;
+}
+
+async function expectYes(syncer: Syncer): Promise<void> {
+  await syncer.until(({ overview }) => overview?.failover.answer === 'yes');
+  await succeed(syncer, 'promote --accept-loss --dry-run');
+}
+
+async function expectNo(syncer: Syncer, reason: RegExp): Promise<void> {
+  await syncer.until(({ failover }) => failover?.answer === 'no' && reason.test(failover.reason));
+  const { code, output } = await run(syncer, 'promote --accept-loss --dry-run');
+  expect(output).toMatch(reason);
+  expect(code).not.toBe(0);
+}
+
+async function kill({ members }: EtcdCluster): Promise<void> {
+  await Promise.all(members.map(member => member.stop('SIGKILL')));
+}
+
+function untilTestEnds<T extends AsyncDisposable>(part: T): T {
+  onTestFinished(async () => await part[Symbol.asyncDispose]());
+  return part;
+}
+
+async function replicating(mode: ModeName, options: SyncerOptions = {}, flags: string[] = []) {
+  const source = untilTestEnds(await EtcdCluster.start({ programs, size: 1 }));
+  const standby = untilTestEnds(await EtcdCluster.start({ programs, size: 1 }));
+  await source.etcdctl(['put', 'first', '1']);
+  const virtualUrls = [await freePort(), await freePort()].map(port => `http://127.0.0.1:${port}`);
+  const args = [
+    ...[`--mode=${mode}`, '--join', '--after-promote', ...flags],
+    `--source-endpoints=${source.endpoints}`,
+    `--dest-endpoints=${standby.endpoints}`,
+    ...(mode === 'replica' ? [`--standby-listen-peer-urls=${virtualUrls}`] : []),
+  ];
+  const syncer = untilTestEnds(await Syncer.create(args, options));
+  syncer.start();
+  await syncer.until(({ verdict }) => verdict?.state === 'good');
+  return { source, standby, syncer };
+}
+
+test('a mirror can fail over although it reaches only one of three healthy members', async () => {
+  await using pair = await Pair.start({
+    source: programs,
+    destination: programs,
+    destinationSize: 3,
+  });
+  const { source, destination, syncer } = pair;
+  const links = await Promise.all(destination.endpoints.map(url => FaultLink.start(url)));
+  links.forEach(untilTestEnds);
+  const untilMembers = (state: string, count: number) =>
+    syncer.until(
+      ({ overview }) =>
+        overview?.destination.members.filter(each => each.state === state).length === count,
+    );
+  await source.etcdctl(['put', 'first', '1']);
+  syncer.start([`--dest-endpoints=${links.map(({ url }) => url)}`]);
+  await untilMembers('up', 3);
+  for (const link of links.slice(1)) link.set({ resets: 1 });
+  await untilMembers('down', 2);
+  await expectYes(syncer);
+  await succeed(syncer, 'promote --accept-loss');
+});
+
+test('a learner that a rehearsal adds to a replica standby blocks a failover until it is removed', async () => {
+  const { source, standby, syncer } = await replicating('replica');
+  await succeed(syncer, 'promote --rehearsal --yes');
+  const url = `--peer-urls=http://127.0.0.1:${await freePort()}`;
+  const added = await standby.etcdctl(['member', 'add', 'extra', '--learner', url]);
+  await expectNo(syncer, /has a learner/);
+  await syncer.until(({ verdict }) => verdict?.state === 'bad' && verdict.side === 'destination');
+  await standby.etcdctl(['member', 'remove', /Member +(\w+)/.exec(added)?.[1] ?? '']);
+  await kill(source);
+  await expectYes(syncer);
+  await succeed(syncer, 'promote --accept-loss');
+});
+
+longTest('a passive replica instance answers, also when it is left alone', async () => {
+  await using ha = await HaInstances.create({ programs, size: 1 });
+  await ha.pair.source.etcdctl(['put', 'first', '1']);
+  const { active, passive } = await ha.settle();
+  await passive.until(({ overview }) => overview?.failover.state === 'good');
+  await kill(ha.pair.source);
+  await Promise.all([active.kill(), passive.kill()]);
+  ha.start(passive);
+  await passive.until(({ overview }) => overview?.failover.answer === 'yes');
+  await succeed(passive, 'promote --accept-loss');
+});
+
+longTest(
+  'the verdict keeps differences across a restart, and recovers after a repair',
+  async () => {
+    const { standby, syncer } = await replicating('mirror', {}, ['--check-interval=10s']);
+    await standby.etcdctl(['put', 'extra', '1']);
+    await syncer.until(({ check }) => check?.differences === 1);
+    await syncer.kill();
+    syncer.start(['--check-interval=24h']);
+    await syncer.until(({ verdict }) => verdict?.text.includes('the last check found') === true);
+    await succeed(syncer, 'check --repair --yes');
+    await syncer.until(({ verdict }) => verdict?.state === 'good', 30_000);
+  },
+);
+
+/** Returns a function that frees the space again. */
+function fill(disk: SmallDisk): () => void {
+  const ballast = join(disk.dataDir, 'ballast');
+  disk.resize(100);
+  expect(() => writeFileSync(ballast, Buffer.alloc(100 * 2 ** 20))).toThrow('ENOSPC');
+  return () => disk.resize(600);
+}
+
+for (const state of ['replicating', 'rehearsing']) {
+  const withoutSource = async (mode: ModeName, { dataDir }: SmallDisk): Promise<Syncer> => {
+    const { source, syncer } = await replicating(mode, { dataDir });
+    if (state === 'rehearsing') await succeed(syncer, 'promote --rehearsal --yes');
+    await expectYes(syncer);
+    await kill(source);
+    return syncer;
+  };
+
+  longTest(
+    `a full disk blocks a replica's failover while ${state}`,
+    { tags: ['tmpfs'] },
+    async () => {
+      using disk = SmallDisk.mount(600);
+      const syncer = await withoutSource('replica', disk);
+      const free = fill(disk);
+      await expectNo(syncer, /ENOSPC/);
+      free();
+      await expectYes(syncer);
+      await succeed(syncer, 'promote --accept-loss');
+    },
+  );
+
+  longTest(`a mirror fails over with a full disk while ${state}`, { tags: ['tmpfs'] }, async () => {
+    using disk = SmallDisk.mount(600);
+    const syncer = await withoutSource('mirror', disk);
+    fill(disk);
+    await syncer.until(({ workspace }) => workspace?.free_bytes === 0 && workspace.seconds > 4);
+    await expectYes(syncer);
+    await succeed(syncer, 'promote --accept-loss');
+  });
+}
+
+describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
+  longTest("a restart does not move the time of a client's write", async () => {
+    const { standby, syncer } = await replicating(mode);
+    const observed = async () => (await syncer.status()).old_source;
+    await succeed(syncer, 'promote --accept-loss');
+    await standby.etcdctl(['put', 'watched', '1']);
+    await syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
+    const at = (await observed())?.promoted_last_client_write_at;
+    await syncer.kill();
+    await standby.etcdctl(['put', 'unwatched', '1']);
+    syncer.start();
+    await syncer.until(({ old_source }) => Boolean(old_source?.promoted_undated_write_before));
+    expect((await observed())?.promoted_last_client_write_at).toBe(at);
+    expect(await succeed(syncer, 'failback --dry-run')).toMatch(/cluster: at an unknown time/);
+  });
+});
