@@ -1,0 +1,51 @@
+// @module-tag nightly
+
+import { rmSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { binariesFor } from '../kit/binaries.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { OrdinaryPair } from '../replica/kit/ordinary-pair.ts';
+
+const programs = await binariesFor('3.6');
+
+/** Starts an unrelated cluster at the first member's client and peer addresses. */
+async function takeFirstAddress({ members }: EtcdCluster): Promise<void> {
+  for (const member of members.slice(0, 1)) {
+    await member.stop('SIGKILL');
+    rmSync(member.dataDir, { recursive: true });
+    member.start([
+      `--initial-cluster=${member.name}=${member.peerUrl}`,
+      '--initial-cluster-token=unrelated',
+    ]);
+  }
+}
+
+test.each(['mirror', 'replica'])(
+  "%s mode restarts and fails over after strangers have taken a member's peer address too",
+  async mode => {
+    await using pair = await OrdinaryPair.start({ programs, size: 3 });
+    const { a, b } = pair;
+    pair.args[0] = `--mode=${mode}`;
+    const instance = await pair.createInstance();
+    const at = (cluster: EtcdCluster, i: number, ...args: string[]) =>
+      cluster.etcdctl(args, undefined, cluster.endpoints.slice(i, i + 1));
+    await a.etcdctl(['put', 'first', 'value']);
+    instance.start();
+    await instance.until(({ verdict }) => verdict?.state === 'good');
+    await instance.kill('SIGTERM');
+    await Promise.all([a, b].map(takeFirstAddress));
+
+    instance.start();
+    await expect.poll(() => at(a, 1, 'put', 'key', 'value')).toBe('OK\n');
+    await instance.caughtUp();
+    await expect.poll(() => at(b, 1, 'get', 'key')).toBe('key\nvalue\n');
+    await pair.succeed(instance, 'check');
+    await Promise.all(a.members.slice(1).map(member => member.stop('SIGKILL')));
+    await instance.kill();
+    instance.start();
+    await instance.until(() => true);
+    await pair.succeed(instance, 'promote', '--accept-loss');
+    await at(b, 1, 'put', 'later', 'value');
+    for (const cluster of [a, b]) expect(await at(cluster, 0, 'get', '', '--prefix')).toBe('');
+  },
+);
