@@ -113,7 +113,8 @@ function planLines(plan: UndoPlan, service: Status | undefined): string[] {
 
 /** Shows whether clients have moved to the promoted cluster. */
 function useLines({ later_revisions: later }: UndoPlan, service: Status | undefined): string[] {
-  const writtenAt = service?.old_source?.promoted_last_client_write_at;
+  const foundAt = service?.old_source?.promoted_undated_write_before;
+  const writtenAt = foundAt ?? service?.old_source?.promoted_last_client_write_at;
   const isInUse = writtenAt !== undefined && Date.now() - Date.parse(writtenAt) < RECENT_WRITE_MS;
   return [
     ...lastWriteLines(service?.old_source),
@@ -121,7 +122,7 @@ function useLines({ later_revisions: later }: UndoPlan, service: Status | undefi
       later > 0 &&
       `The promoted cluster has up to ${formatCountOf(later, 'revision')} of its own.`,
     isInUse &&
-      'Warning: clients have written to the promoted cluster in the last five minutes. To keep their writes, run `etcd-syncer failback` instead.',
+      `Warning: clients ${foundAt ? 'may have' : 'have'} written to the promoted cluster in the last five minutes. To keep their writes, run \`etcd-syncer failback\` instead.`,
   ].filter(line => line !== false);
 }
 
