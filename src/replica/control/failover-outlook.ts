@@ -30,8 +30,9 @@ export class FailoverOutlook {
     this.#poll = new Poll<unknown>({
       subject: () =>
         JSON.stringify([controller.state.undo, controller.direction?.protection?.hasBase]),
+      // A failover does not plan a running undo again, and nothing else may use the standby then.
       read: () =>
-        controller.state.undo
+        controller.state.undo?.isOwnUndo === false
           ? undos.planFailover()
           : requireRoomForRecords(context.config.dataDir.path),
       intervalMs: POLL_MS,
@@ -44,6 +45,7 @@ export class FailoverOutlook {
     const { result } = this.#poll;
     const refusal = findRefusal(state, state.undo ? 'fail-over' : 'promote') ?? result?.error;
     if (refusal !== undefined) return blockedBy(refusal);
+    if (state.undo?.isOwnUndo) return undecided('an undo has to end first');
     if (state.undo)
       return result ? CAN_FAIL_OVER : undecided('the standby has not been checked yet');
     if (direction?.opened !== undefined) {

@@ -222,6 +222,13 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
   });
 });
 
+test("an outdated instance shows the guard's refusal", () => {
+  const outdated = 'the standby has been promoted since';
+  const failover = { answer: 'no', reason: outdated } as const;
+  const { status } = recorded('replica', 'rehearsing', () => ({ outdated, failover }));
+  expect(status.overview?.failover.answer).toBe('no');
+});
+
 test('a standby without a quorum has no leader, and the advice names its missing members', () => {
   const { overview } = recorded('replica', 'standby-down').status;
   expect(overview?.destination.members.map(({ role }) => role)).not.toContain('leader');

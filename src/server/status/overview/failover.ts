@@ -1,7 +1,7 @@
 import { formatEntries } from '../../../base/util/units.ts';
 import { capitalize } from '../fields/assessment.ts';
 import { hasLostSource } from '../figures.ts';
-import { isUndoing, type Situation } from '../situation.ts';
+import type { Situation } from '../situation.ts';
 import type { ConditionName, Status } from '../status.ts';
 import type { Overview } from './types.ts';
 
@@ -63,12 +63,10 @@ function describeOutcome(status: Status, situation: Situation): Failover {
   const delay =
     situation === 'rehearsing'
       ? "It would first discard the rehearsal's writes, and apply the primary's since then."
-      : isUndoing(status)
-        ? 'It would first end the undo.'
-        : isUnmet('lag') &&
-          lag.entries > 0 &&
-          positions.confirmed > 0 &&
-          `It would first apply the backlog of ${formatEntries(lag.entries)}.`;
+      : isUnmet('lag') &&
+        lag.entries > 0 &&
+        positions.confirmed > 0 &&
+        `It would first apply the backlog of ${formatEntries(lag.entries)}.`;
   const parts = [
     delay,
     isMissingWrites || isUnmet('source')
