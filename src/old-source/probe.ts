@@ -1,7 +1,7 @@
 import { type SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { VIRTUAL_NAME_PREFIX } from '../base/model/changes.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../etcd/client/grpc-errors.ts';
+import { isEtcdError, unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 import type { OldSourceStatus } from '../server/status/fields/old-source-status.ts';
@@ -75,16 +75,6 @@ async function listIfLeaderless(
     list => [list],
     () => [],
   );
-}
-
-/** Returns undefined if the source user lacks the permission. */
-export async function unlessDenied<T>(call: Promise<T>): Promise<T | undefined> {
-  try {
-    return await call;
-  } catch (error) {
-    if (toSyncerError(error).code === 'SOURCE_PERMISSION') return undefined;
-    throw error;
-  }
 }
 
 function explain(error: SyncerError): Probe {

@@ -81,6 +81,8 @@ describe.concurrent('promotion facts 1, failback summary 1', () => {
       expect(await sample.destination.keys(DATA)).toEqual(before);
 
       const syncer = await sample.run(0, ['--after-promote']);
+      const records = () => sample.destination.keys('__etcd_syncer__/primary/');
+      await until(async () => (await records()).size === 1, 'the primary record');
       await sample.perform('failback');
       await expectFailedBack(sample, syncer);
     },

@@ -5,6 +5,7 @@ import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
 import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import type { ClusterView, Following } from './decide.ts';
@@ -76,7 +77,8 @@ async function readVirtualLeader(client: Reader): Promise<Following[]> {
   const names = members.map(({ name }) => VIRTUAL_NAME.exec(name ?? ''));
   const source = names.find(Boolean)?.[1];
   if (source === undefined) return [];
-  const leader = toId((await client.status()).leader);
+  // Some releases tell only root who leads. The cluster then counts as a standby, which is the safe side.
+  const leader = toId((await unlessDenied(client.status()))?.leader);
   const isSelfLed = members.some(
     ({ ID, clientURLs }, i) => toId(ID) === leader && !names[i] && clientURLs?.length,
   );

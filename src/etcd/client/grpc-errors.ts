@@ -1,6 +1,6 @@
 import { type ServiceError, status } from '@grpc/grpc-js';
 import { ERROR_CODES, type ErrorCode, isUnreachable } from '../../base/errors/error-codes.ts';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 
 /*
  * Maps gRPC failures to etcd-syncer's error codes, which determine whether callers retry. The
@@ -189,3 +189,14 @@ const LIMIT_HINTS: readonly (readonly [text: string, hint: string])[] = [
     'the request exceeds the limit of a load balancer: with nginx, set client_max_body_size to 0, or lower --max-request-bytes',
   ],
 ];
+
+/** Returns undefined if the user lacks the permission. */
+export async function unlessDenied<T>(call: Promise<T>): Promise<T | undefined> {
+  try {
+    return await call;
+  } catch (error) {
+    const { code } = toSyncerError(error);
+    if (code === 'SOURCE_PERMISSION' || code === 'DEST_PERMISSION') return undefined;
+    throw error;
+  }
+}

@@ -10,9 +10,9 @@ import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
-import { unlessDenied } from '../../old-source/probe.ts';
 import type {
   PromotionFacts,
   PromotionIssue,

@@ -1,7 +1,7 @@
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { EtcdObserver } from '../../old-source/etcd-observer.ts';
-import { unlessDenied } from '../../old-source/probe.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { roleOf } from '../core/role.ts';
 import { openStandbyClient } from '../membership/standby-client.ts';

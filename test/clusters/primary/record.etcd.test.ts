@@ -14,6 +14,14 @@ import { REHEARSE, revisionOf, run, startPair, UNDO } from '../../replication/re
 const PREFIX = '__etcd_syncer__/';
 const RECORDS = `--prefix ${PREFIX}primary/`;
 const FAILOVER = ['promote', '--accept-loss'];
+const WITH_READER = [
+  'user add root:pw',
+  'user add reader:pw',
+  'role add reader',
+  `role grant-permission reader read --prefix ${PREFIX}`,
+  'user grant-role reader reader',
+  'auth enable',
+];
 
 async function viewOf({ members }: EtcdCluster, user?: string) {
   const tls = await TlsSource.open({}, createLogger({ level: 'silent', format: 'json' }));
@@ -44,6 +52,24 @@ async function runSuggestion(text: string): Promise<void> {
   await using program = new Program(line.split(' '));
   expect(await program.exited(), text + program.stderr).toBe(0);
 }
+
+longTest("a login that reads only the prefix recognizes a replica's standby", async () => {
+  await using pair = await startPair([
+    '--mode=replica',
+    '--forward-writes',
+    '--source-user=root:pw',
+  ]);
+  await run(pair.source, 'put a 1', ...WITH_READER);
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  const { clusterId: source } = await viewOf(pair.source, 'reader');
+  expect((await viewOf(pair.standby, 'reader')).follows).toEqual([{ source, state: 'following' }]);
+  await pair.command(['switchover', '--yes']);
+  expect(await decideAt(pair.standby, 'reader')).toMatchObject({
+    primary: 'destination',
+    isOpen: true,
+  });
+});
 
 describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', flag => {
   const isReplica = flag === '--mode=replica';
@@ -126,15 +152,7 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
         expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
         await runSuggestion(output);
 
-        await run(
-          standby,
-          'user add root:pw',
-          'user add reader:pw',
-          'role add reader',
-          `role grant-permission reader read --prefix ${PREFIX}`,
-          'user grant-role reader reader',
-          'auth enable',
-        );
+        await run(standby, ...WITH_READER);
         expect(await decideAt(standby, 'reader')).toMatchObject({
           primary: 'destination',
           isOpen: true,
