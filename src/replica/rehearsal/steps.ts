@@ -137,6 +137,8 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   async discard(): Promise<void> {
     this.#saved = this.#revision = this.#isOffline = undefined;
+    // Another instance may have overwritten the standby, which makes this the only copy.
+    if (this.#isOvertaken) return;
     await rm(this.#options.folder, { recursive: true, force: true });
   }
 
