@@ -30,15 +30,15 @@ export async function failOverInRehearsal(stage: Stage): Promise<void> {
   const { world, operator, faults } = stage;
   const { dice, invariants } = world;
   if (!(await rehearse(stage))) return;
-  if (dice.chance(0.5)) await undoUpToSomeStep(stage);
+  if (dice.chance(0.5)) await undoUpTo(stage);
   for (const member of invariants.primary.members) faults.crashMember(member, 25_000);
   for (let attempt = 0; attempt < 6 && !(await operator.failOver()); attempt += 1)
     await world.sleep(500);
   await world.sleep(5_000);
 }
 
-export async function undoUpToSomeStep({ world, operator }: Stage): Promise<void> {
-  const event = `after undo ${world.dice.pick(STEPS)}`;
+export async function undoUpTo({ world, operator }: Stage, step?: string): Promise<void> {
+  const event = `after undo ${step ?? world.dice.pick(STEPS)}`;
   const before = world.countOf(event);
   void operator.undo(operator.active);
   await world.until(() => world.countOf(event) > before, 10_000, 5);

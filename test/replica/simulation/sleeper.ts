@@ -3,7 +3,7 @@ import { suggestedCommands } from '../../kit/suggested-commands.ts';
 import { writesOf } from './etcd/applied-state.ts';
 import type { Instance } from './instance.ts';
 import { RECOVERY_MS } from './operator.ts';
-import { rehearse, undoUpToSomeStep } from './rehearsal.ts';
+import { rehearse, undoUpTo } from './rehearsal.ts';
 import type { Stage } from './schedule.ts';
 import type { Cluster } from './world.ts';
 
@@ -71,7 +71,8 @@ async function reach(stage: Stage, point: SleepPoint): Promise<void> {
   const { world, operator } = stage;
   if (point === 'rehearsal' || point.endsWith('undo'))
     assert(await rehearse(stage), 'no rehearsal');
-  if (point.endsWith('undo')) await undoUpToSomeStep(stage);
+  if (point === 'undo') await undoUpTo(stage);
+  if (point === 'own undo') await undoUpTo(stage, 'seeding');
   if (point !== 'failover') return;
   const isPromoted = (): boolean =>
     operator.instances.every(({ status }) => status?.phase === 'promoted');
