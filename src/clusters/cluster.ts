@@ -63,12 +63,6 @@ export class Cluster {
     return this.#context.config[`${this.#side}Endpoints`];
   }
 
-  /** The endpoints without those that were last seen to belong to another cluster. */
-  get ownEndpoints(): readonly string[] {
-    const { foreign } = this.#identity;
-    return this.endpoints.filter(url => !foreign.some(({ endpoint }) => endpoint === url));
-  }
-
   /** Says which endpoints to remove, if several clusters have answered. */
   get mismatch(): string | undefined {
     const { answers, clusterId } = this.#identity;

@@ -3,6 +3,7 @@ import { errorText } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import { SerialQueue } from '../base/util/serial-queue.ts';
 import type { Side } from '../config/load.ts';
+import type { Config } from '../config/options.ts';
 import type { AtomicFile } from '../storage/data-dir/atomic-file.ts';
 import type { StoredClusterIds } from '../storage/data-dir/cluster-ids.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
@@ -111,4 +112,13 @@ export class Identities {
     }
     this.#stored = stored;
   }
+}
+
+/** Returns a side's endpoints, without those that were last seen to belong to another cluster. */
+export function ownEndpoints<S extends Side>(
+  side: S,
+  config: Pick<Config, 'dataDir' | `${S}Endpoints`>,
+): readonly string[] {
+  const { endpoints, foreign } = Identities.of(config.dataDir).at(config[`${side}Endpoints`]);
+  return endpoints.filter(url => !foreign.some(({ endpoint }) => endpoint === url));
 }

@@ -1,6 +1,6 @@
 import type { Member } from '../base/model/changes.ts';
 import { TlsSource } from '../base/tls/tls.ts';
-import { sourceCluster } from '../clusters/cluster.ts';
+import { ownEndpoints } from '../clusters/identity.ts';
 import { connectToMember } from '../clusters/member-client.ts';
 import type { Context } from '../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../config/load.ts';
@@ -57,7 +57,7 @@ export class DatabaseSizes {
     const { sourceEndpoints } = config;
     const login = sourceEndpoints.length === 0 ? {} : loadLogin('source', config, environment);
     const tls = await TlsSource.open(tlsFilesOf('source', config), logger);
-    return new DatabaseSizes(tls, login, sourceCluster(context).ownEndpoints);
+    return new DatabaseSizes(tls, login, ownEndpoints('source', config));
   }
 
   private constructor(tls: TlsSource, login: Login, endpoints: readonly string[]) {

@@ -3,6 +3,7 @@ import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { repeat } from '../base/util/pause.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
+import { ownEndpoints } from '../clusters/identity.ts';
 import type { Context } from '../config/context.ts';
 import { urlOf } from '../etcd/client/endpoints.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
@@ -47,8 +48,8 @@ export class MemberPoller {
 
   get lists(): MemberLists {
     return {
-      source: this.#listAt(sourceCluster(this.#context).ownEndpoints),
-      destination: this.#listAt(destinationCluster(this.#context).ownEndpoints),
+      source: this.#listAt(ownEndpoints('source', this.#context.config)),
+      destination: this.#listAt(ownEndpoints('dest', this.#context.config)),
     };
   }
 

@@ -2,7 +2,7 @@ import { ERROR_CODES } from '../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
 import { mostSettled } from '../base/util/most-settled.ts';
-import { withoutForeign } from './foreign-peers.ts';
+import { mayBeElsewhere, withoutForeign } from './foreign-peers.ts';
 import { parseMembers } from './parse-members.ts';
 import type { PeerHttp } from './peer-http.ts';
 import { formatId, peerErrorCode, peerUrl } from './peer-http.ts';
@@ -71,7 +71,12 @@ export async function discover(
     const text = `the peers belong to different clusters: ${[...clusters].join(', ')}`;
     throw new SyncerError('SOURCE_CLUSTER_MISMATCH', text);
   }
-  if (views.length > 0) return views;
+  const [first] = views;
+  if (first && knownId !== undefined && mayBeElsewhere(knownId, views, urls)) {
+    const text = `cluster ${formatId(knownId)} does not respond, and the unrelated cluster ${formatId(first.clusterId)} answers at ${first.url}`;
+    throw new SyncerError('SOURCE_UNREACHABLE', text);
+  }
+  if (first !== undefined) return views;
   const errors = results.flatMap(result =>
     result.status === 'rejected' ? [toSyncerError(result.reason)] : [],
   );

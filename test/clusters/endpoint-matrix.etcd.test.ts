@@ -16,7 +16,7 @@ import { headerOf } from '../replica/kit/ordinary-pair.ts';
 import { type Mode, ROWS, type Row, type Side, WITHOUT_ETCD } from './endpoint-matrix.ts';
 
 const programs = await binariesFor('3.6');
-const LIFE_MS = 600_000;
+const LIFE_MS = 900_000;
 
 interface Case {
   readonly mode: Mode;

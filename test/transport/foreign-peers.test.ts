@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { withoutForeign } from '../../src/transport/foreign-peers.ts';
+import { mayBeElsewhere, withoutForeign } from '../../src/transport/foreign-peers.ts';
 
 const view = (url: string, clusterId: bigint, listed: string) => ({
   url,
@@ -16,4 +16,12 @@ test.each([
   ['a replaced cluster', [view('a', 2n, 'a')], 1n, 'a'],
 ])('the answers that count with %s', (_, views, knownId, expected) => {
   expect(withoutForeign(views, knownId).map(({ url }) => url)).toEqual([...expected]);
+});
+
+test.each([
+  ['a stranger at one address', view('a', 2n, 'a'), true],
+  ['the first member of a restored cluster', view('a', 2n, 'abc'), false],
+  ['one of its own members', view('a', 1n, 'a'), false],
+])('tells a cluster that is down from a replaced one, given %s', (_, answer, expected) => {
+  expect(mayBeElsewhere(1n, [answer], [...'abc'])).toBe(expected);
 });

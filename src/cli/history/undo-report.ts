@@ -1,6 +1,7 @@
 import { printable } from '../../base/util/printable.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
+import { ownEndpoints } from '../../clusters/identity.ts';
 import { describeLosses } from '../../history/kubernetes.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import type { Intervals, Selection } from '../../history/selection.ts';
@@ -79,7 +80,7 @@ export function undoJson(report: UndoReport): string {
   return readableJson({
     applied: isApplied,
     cluster_id: cluster.clusterId.toString(16),
-    endpoints: cluster.context.config.sourceEndpoints,
+    endpoints: ownEndpoints('source', cluster.context.config),
     timeline: timeline.id,
     revisions: selection.revisions ?? plan.revisions,
     counts: Object.fromEntries(countsOf(actions)),

@@ -46,6 +46,8 @@ export interface GrpcListener {
 /** One HTTP/2 connection to a gRPC server. Unlike grpc-js, it exposes partly received messages. */
 export class Http2Connection {
   readonly #session: ClientHttp2Session;
+  /** Destroys the socket. The session only ends it, which a silent server never completes. */
+  readonly #destroyed = new AbortController();
   /** Chunks received across all calls, used to tell a slow link from a dead one. */
   receivedChunks = 0;
 
@@ -55,17 +57,19 @@ export class Http2Connection {
     tls: TlsSource | undefined,
     onStreamLimit: (limit: number) => void,
   ) {
+    const socketOptions = { lookup: lookupRotated, signal: this.#destroyed.signal };
     const session = connect(urlOf(endpoint), {
       checkServerIdentity,
       ...tls?.material,
-      lookup: lookupRotated,
+      ...socketOptions,
       maxSessionMemory: SESSION_MB,
       // Further calls are queued until the server's limit is known, or it might refuse them.
       peerMaxConcurrentStreams: 1,
       settings: { initialWindowSize: WINDOW_BYTES },
     });
-    // The setting applies to each stream; the connection has its own window.
-    session.once('connect', () => {
+    session.once('connect', (_, socket) => {
+      socket.once('finish', () => socket.destroy());
+      // The setting applies to each stream; the connection has its own window.
       if (!session.destroyed) session.setLocalWindowSize(WINDOW_BYTES);
     });
     session.on('remoteSettings', ({ maxConcurrentStreams }) =>
@@ -111,6 +115,7 @@ export class Http2Connection {
   /** Closes the connection now, which fails the calls in flight. */
   destroy(): void {
     this.#session.destroy();
+    this.#destroyed.abort();
   }
 }
 

@@ -278,7 +278,7 @@ export async function peersOf({
 }
 
 function learnerMissing({ name, advertiseUrls, source }: FindLearnerOptions): SyncerError {
-  const command = addCommand(name, advertiseUrls, source?.endpoints);
+  const command = addCommand(name, advertiseUrls, source && [source.endpoint]);
   return new SyncerError(
     'SEAT_MISSING',
     `the source has no member with this instance's peer URL; run: ${command}`,

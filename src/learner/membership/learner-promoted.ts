@@ -1,6 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { ownEndpoints } from '../../clusters/identity.ts';
 import type { LearnerConfig } from '../../config/options/learner.ts';
+import type { ProgramConfig } from '../../config/options/program.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -40,7 +42,7 @@ export async function detectManager(
  * to continue.
  */
 export async function promotedLearnerError(
-  config: SourceConfig & LearnerConfig,
+  config: SourceConfig & LearnerConfig & ProgramConfig,
   source: EtcdClient | undefined,
   memberId: bigint,
 ): Promise<SyncerError> {
@@ -50,7 +52,7 @@ export async function promotedLearnerError(
     manager === undefined
       ? 'Either `member promote` was run, or a cluster manager such as k3s, RKE2 or an operator promotes every learner'
       : `The source appears to be managed by ${manager}`;
-  const command = addCommand(config.name, advertiseUrls(config), config.sourceEndpoints);
+  const command = addCommand(config.name, advertiseUrls(config), ownEndpoints('source', config));
   const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself from the source; --join will not add another. ${cause}. Once learners are no longer promoted, run: ${command}`;
   return new SyncerError('SEAT_PROMOTED', text, { command });
 }

@@ -3,6 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { type Finding, failed, ok, unknown, warning } from '../../base/errors/finding.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { ownEndpoints } from '../../clusters/identity.ts';
 import type { HaConfig } from '../../config/options/ha.ts';
 import type { LearnerConfig } from '../../config/options/learner.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
@@ -48,7 +49,7 @@ export async function checkManager(client: EtcdClient | undefined): Promise<read
 
 /** Checks that the learner exists in the source, or that there is a free slot for it. */
 export function checkLearner(
-  config: SourceConfig & LearnerConfig & HaConfig,
+  config: SourceConfig & LearnerConfig & HaConfig & ProgramConfig,
   { members }: ClusterView,
 ): Finding {
   const check = 'seat';
@@ -71,7 +72,7 @@ export function checkLearner(
   }
   if (config.join)
     return ok(check, 'the source has a free learner slot; --join will add the learner');
-  const command = addCommand(config.name, urls, config.sourceEndpoints);
+  const command = addCommand(config.name, urls, ownEndpoints('source', config));
   return failed(check, 'SEAT_MISSING', `no member has this instance's peer URL; run: ${command}`);
 }
 

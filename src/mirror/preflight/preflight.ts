@@ -2,6 +2,7 @@ import { collectFindings, type Finding, ok, unknown } from '../../base/errors/fi
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
+import { ownEndpoints } from '../../clusters/identity.ts';
 import { tlsFilesOf } from '../../config/load.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
@@ -76,7 +77,9 @@ async function* checkDestination(
   tls: TlsSource,
   identity: SourceIdentity | undefined,
 ): AsyncGenerator<Finding> {
-  const urls = config.destEndpoints.map(url => (url.includes('://') ? url : `http://${url}`));
+  const urls = ownEndpoints('dest', config).map(url =>
+    url.includes('://') ? url : `http://${url}`,
+  );
   const members = await collectFindings('destination members', () =>
     checkMembers('destination', urls, tls, signal),
   );

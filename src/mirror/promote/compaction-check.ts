@@ -1,6 +1,6 @@
 import { call } from '../../base/http/client.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
-import { destinationCluster } from '../../clusters/cluster.ts';
+import { ownEndpoints } from '../../clusters/identity.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../../config/load.ts';
@@ -15,11 +15,10 @@ import { type Port, readCompactionFacts } from '../../server/promotion/compactio
  * @param isSourceCompacted undefined if unknown
  */
 export async function checkDestinationCompaction(
-  context: Context,
+  { config, environment, logger }: Context,
   isSourceCompacted: boolean | undefined,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
-  const { config, environment, logger } = context;
   const isReplicated = config.source === 'raft';
   if (isReplicated && isSourceCompacted === false) return [];
   const opening = TlsSource.open(tlsFilesOf('dest', config), logger);
@@ -33,8 +32,7 @@ export async function checkDestinationCompaction(
       connect: () => connectToMember(endpoint, tls, login),
     };
   };
-  const { ownEndpoints } = destinationCluster(context);
-  const facts = await readCompactionFacts(ownEndpoints.map(open), logger, signal);
+  const facts = await readCompactionFacts(ownEndpoints('dest', config).map(open), logger, signal);
   const [tls] = await Promise.allSettled([opening]);
   if (tls.status === 'fulfilled') tls.value.close();
   const isCompacted = (isReplicated && isSourceCompacted) || facts.isCompacted;
