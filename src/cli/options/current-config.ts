@@ -6,8 +6,13 @@ import { configOf } from './command-options.ts';
 /**
  * Loads the configuration of a command that uses the clusters or the data directory. Its source is
  * the cluster that is read now, also if a switchover or a failback has reversed the pair.
+ *
+ * @param complete runs on the configured direction, as it does in the service
  */
-export async function currentConfigOf(flags: Record<string, unknown>): Promise<Config> {
-  const config = configOf(flags);
+export async function currentConfigOf(
+  flags: Record<string, unknown>,
+  complete = async (config: Config): Promise<Config> => config,
+): Promise<Config> {
+  const config = await complete(configOf(flags));
   return await inCurrentDirection({ config, logger: stderrLogger(config) });
 }

@@ -10,7 +10,7 @@ import { currentConfigOf } from './current-config.ts';
  * --prefix=auto, this connects to the source.
  */
 export async function loadKeyConfig(options: Record<string, unknown>): Promise<Config> {
-  return await completeConfig(await currentConfigOf(options));
+  return await currentConfigOf(options, completeConfig);
 }
 
 /** Resolves the values that depend on the source, such as --prefix=auto. May connect to the source. */
