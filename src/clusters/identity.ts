@@ -66,6 +66,8 @@ export class Identities {
   readonly #byEndpoints = new Map<string, Identity>();
   readonly #writes = new SerialQueue();
   #stored: StoredClusterIds = {};
+  /** False after a failed write, which the next `store` repeats. */
+  #isSaved = true;
   #loading: Promise<void> | undefined;
 
   /** Every configuration that is derived from one set of options gets the same object. */
@@ -99,9 +101,13 @@ export class Identities {
   /** Takes effect in this process even if it throws DATA_DIR. */
   async store(side: Side, endpoints: readonly string[], clusterId: bigint): Promise<void> {
     const cluster = { cluster_id: clusterId.toString(16), endpoints };
-    if (isDeepStrictEqual(cluster, this.#stored[side])) return;
+    if (this.#isSaved && isDeepStrictEqual(cluster, this.#stored[side])) return;
     this.#apply({ ...this.#stored, [side]: cluster });
-    await this.#writes.run(() => this.#file.write(this.#stored));
+    await this.#writes.run(async () => {
+      this.#isSaved = false;
+      await this.#file.write(this.#stored);
+      this.#isSaved = true;
+    });
   }
 
   #apply(stored: StoredClusterIds): void {
