@@ -7,6 +7,7 @@ import {
   type PairView,
   standbyState,
   unseen,
+  withoutSwitchedSource,
 } from './decide.ts';
 import { readHighestEpoch } from './highest-epoch.ts';
 import type { PairAccess } from './pair-access.ts';
@@ -60,7 +61,12 @@ export async function confirmPrimary(
  * Throws CONFIG_INVALID if the cluster is not one of the pair, and
  * PROMOTE_INCONSISTENT if it is a standby. Pure.
  */
-export function planConfirmation(pair: PairView, clusterId: bigint, nowMs: number): Confirmation {
+export function planConfirmation(
+  answers: PairView,
+  clusterId: bigint,
+  nowMs: number,
+): Confirmation {
+  const pair = withoutSwitchedSource(answers);
   const name = `cluster ${clusterId.toString(16)}`;
   const sides = (['destination', 'source'] as const).filter(
     side => pair[side].clusterId === clusterId,

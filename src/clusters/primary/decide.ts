@@ -53,6 +53,19 @@ export function standbyState(pair: PairView, side: PairSide): Following['state']
   return pair[side].follows.find(({ source }) => mayBe(pair[otherSide(side)], source))?.state;
 }
 
+/**
+ * The source's address may have been switched to the promoted cluster, which then answers for both
+ * sides. Unlike one of two clusters with equal IDs, it has no record of a pair with its own ID.
+ */
+export function withoutSwitchedSource(pair: PairView): PairView {
+  const { clusterId, records, unreadable, follows } = pair.destination;
+  if (pair.source.clusterId !== clusterId || follows.length > 0) return pair;
+  const [only, another] = records.filter(({ primary }) => primary === clusterId);
+  const isClone = [...records, ...unreadable].some(ids => fits(pair, 'source', ids));
+  if (only === undefined || another !== undefined || isClone) return pair;
+  return { ...pair, source: unseen(only.standby) };
+}
+
 /** @param remembered an earlier winner, so that neither silence nor a restore leads back in time */
 export function decidePrimary(pair: PairView, remembered?: Claim): PrimaryDecision {
   const claims = PAIR_SIDES.flatMap(side => claimsAt(pair, side));

@@ -1,6 +1,9 @@
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import { toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
+import { LOGIN_RETRY_MS } from '../../etcd/client/auth-token.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { type Cluster, destinationCluster, sourceCluster } from '../cluster.ts';
 import type { ClusterView, PairSide } from './decide.ts';
@@ -9,6 +12,15 @@ import type { PrimaryRecord } from './record.ts';
 import { PrimaryStore } from './store.ts';
 
 const TIMEOUT_MS = 8_000;
+/** A source's user may lack the permission for good. */
+const SOURCE_RETRY_MS = 600_000;
+/** How long a cluster is not asked again after a refusal. etcd logs each, and hashes each password. */
+const RETRY_MS: Partial<Record<ErrorCode, number>> = {
+  SOURCE_PERMISSION: SOURCE_RETRY_MS,
+  SOURCE_UNAUTHORISED: SOURCE_RETRY_MS,
+  DEST_PERMISSION: LOGIN_RETRY_MS,
+  DEST_UNAUTHORISED: LOGIN_RETRY_MS,
+};
 
 interface Connection extends Disposable {
   readonly client: EtcdClient;
@@ -22,6 +34,7 @@ export class PairAccess implements Disposable {
   readonly #context: Context;
   readonly #openDestination: OpenDestination | undefined;
   readonly #connections = new Map<PairSide, Promise<Connection>>();
+  readonly #refusals = new Map<PairSide, { readonly error: unknown; readonly untilMs: number }>();
 
   constructor(context: Context, openDestination?: OpenDestination) {
     this.#context = context;
@@ -30,8 +43,7 @@ export class PairAccess implements Disposable {
 
   /** False for ZooKeeper, and for an etcd of which only the peer ports are configured. */
   get hasSource(): boolean {
-    const { source, sourceEndpoints } = this.#context.config;
-    return source !== 'zookeeper' && sourceEndpoints.length > 0;
+    return this.#context.config.sourceEndpoints.length > 0;
   }
 
   read(side: PairSide, signal: AbortSignal): Promise<ClusterView> {
@@ -58,6 +70,8 @@ export class PairAccess implements Disposable {
     request: (client: EtcdClient) => Promise<T>,
     signal: AbortSignal,
   ): Promise<T> {
+    const refusal = this.#refusals.get(side);
+    if (refusal !== undefined && performance.now() < refusal.untilMs) throw refusal.error;
     const connection = this.#connections.get(side) ?? this.#open(side);
     this.#connections.set(side, connection);
     const done = new AbortController();
@@ -69,6 +83,9 @@ export class PairAccess implements Disposable {
       );
     } catch (error) {
       this.#close(side);
+      const retryMs = RETRY_MS[toSyncerError(error).code];
+      if (retryMs !== undefined)
+        this.#refusals.set(side, { error, untilMs: performance.now() + retryMs });
       throw error;
     } finally {
       done.abort();

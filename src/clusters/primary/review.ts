@@ -5,6 +5,7 @@ import {
   type PairView,
   type PrimaryDecision,
   standbyState,
+  unseen,
 } from './decide.ts';
 import { describeClosed, type PrimaryRecord } from './record.ts';
 
@@ -16,6 +17,8 @@ export interface ServiceFacts {
   readonly primary: PairSide;
   /** How often the direction has been reversed, as far as that is known. */
   readonly reversals: number;
+  /** The clusters that the service has replicated between, as far as they are known. */
+  readonly clusterIds?: Readonly<Record<PairSide, bigint | undefined>>;
 }
 
 interface Repair {
@@ -28,7 +31,13 @@ interface Repair {
  * as low as possible, so that it cannot override an operation that this service has missed.
  */
 export function planRepair(pair: PairView, service: ServiceFacts): Repair | undefined {
-  const { primary: side, isReplica, reversals } = service;
+  const { primary: side, isReplica, reversals, clusterIds } = service;
+  // An unrelated cluster at a side's address has no record either, and must not be given one.
+  const isReplaced = (each: PairSide): boolean =>
+    clusterIds?.[each] !== undefined && clusterIds[each] !== pair[each].clusterId;
+  if (isReplaced(side) || isReplaced('destination')) return undefined;
+  if (isReplaced('source'))
+    return planRepair({ ...pair, source: unseen(clusterIds?.source) }, service);
   const { primary: named, record: found, conflict } = decidePrimary(pair);
   if (conflict !== undefined || standbyState(pair, side)) return undefined;
   const [primary, standby] = [pair[side].clusterId, pair[otherSide(side)].clusterId];

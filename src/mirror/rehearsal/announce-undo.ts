@@ -33,7 +33,7 @@ export async function copyToSource(context: Context, record: PrimaryRecord): Pro
   const { config, logger } = context;
   if (config.source === 'zookeeper' || config.sourceEndpoints.length === 0) return;
   try {
-    using client = await sourceCluster(context).connect();
+    using client = await sourceCluster(context).connect({ clusterId: record.primary });
     await new PrimaryStore(client, config.checkpointPrefix, record).raiseTo({
       ...record,
       isAtStandby: false,

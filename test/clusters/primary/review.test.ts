@@ -11,6 +11,7 @@ import { A, at, B, C, follows, names } from './views.ts';
 const MIRROR: ServiceFacts = { isReplica: false, primary: 'source', reversals: 0 };
 const REPLICA: ServiceFacts = { ...MIRROR, isReplica: true };
 const PROMOTED: ServiceFacts = { ...REPLICA, primary: 'destination' };
+const clusterIds = { source: A, destination: B };
 
 // biome-ignore format: a table
 test.each<[string, ServiceFacts, ClusterView, ClusterView, string | undefined]>([
@@ -23,16 +24,34 @@ test.each<[string, ServiceFacts, ClusterView, ClusterView, string | undefined]>(
   ['a rehearsal that it takes for a promotion', PROMOTED, at(A), at(B, follows(A, 'rehearsing')), undefined],
   ['a mirror that was made a standby by hand', MIRROR, at(A), at(B, follows(A), names(B, A, 5)), 'a, epoch 6, at the destination'],
   ['a promotion that the service has missed', MIRROR, at(A), at(B, names(B, A, 5)), undefined],
+  ['an unrelated cluster at the source', { ...REPLICA, reversals: 2, clusterIds }, at(C), unseen(B), undefined],
+  ['an unrelated cluster at the destination', { ...PROMOTED, clusterIds }, unseen(A), at(C), undefined],
+  ['the known clusters', { ...PROMOTED, clusterIds }, at(A), at(B), 'b, epoch 1, at the destination'],
   ['a conflict', PROMOTED, at(A, names(A, B, 1)), at(B, names(B, A, 1)), undefined],
 ])('the repair for %s', (_, service, source, destination, expected) => {
   const plan = planRepair({ source, destination }, service);
   expect(plan && `${plan.record.primary.toString(16)}, epoch ${plan.record.epoch}, at the ${plan.at}`).toBe(expected);
 });
 
+test('a repair names the old source, and not the cluster that has taken its address', () => {
+  const plan = planRepair({ source: at(C), destination: at(B) }, { ...PROMOTED, clusterIds });
+  expect(plan).toMatchObject({ at: 'destination', record: { primary: B, standby: A } });
+});
+
 test('a record that names the other cluster is a problem, with a remedy', () => {
   const pair = { source: at(A, names(B, A, 1)), destination: unseen(B) };
   expect(findProblem(pair, decidePrimary(pair), REPLICA)).toContain('--confirm-primary=a');
   expect(findProblem(pair, decidePrimary(pair), PROMOTED)).toBeUndefined();
+});
+
+test.each([
+  ["the source's address has been switched to the promoted cluster", A],
+  ['both clusters have the same ID', B],
+])('a confirmation opens the closed record if %s', (_, standby) => {
+  const view = at(B, names(B, standby, 5, { isOpen: false }));
+  expect(planConfirmation({ source: view, destination: view }, B, 1).record).toEqual(
+    names(B, standby, 6, { cause: 'confirmation' }),
+  );
 });
 
 test('a confirmation needs only its own cluster, if that tells the pair', () => {

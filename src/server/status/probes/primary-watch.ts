@@ -1,4 +1,4 @@
-import { errorText, toSyncerError } from '../../../base/errors/errors.ts';
+import { errorText } from '../../../base/errors/errors.ts';
 import { createLogger } from '../../../base/logger.ts';
 import { startRepeating } from '../../../base/util/pause.ts';
 import {
@@ -7,6 +7,7 @@ import {
   type PairSide,
   type PairView,
   unseen,
+  withoutSwitchedSource,
 } from '../../../clusters/primary/decide.ts';
 import { raiseHighestEpoch } from '../../../clusters/primary/highest-epoch.ts';
 import { type OpenDestination, PairAccess } from '../../../clusters/primary/pair-access.ts';
@@ -18,9 +19,6 @@ import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
 
 const POLL_MS = 3_000;
-/** etcd logs each refusal, and each new login is a raft entry. */
-const REFUSED_RETRY_MS = 600_000;
-const REFUSALS: readonly string[] = ['SOURCE_PERMISSION', 'SOURCE_UNAUTHORISED'];
 
 interface Service {
   readonly status: () => Status;
@@ -36,7 +34,6 @@ export class PrimaryWatch {
   #stage: string | undefined;
   #access: PairAccess | undefined;
   #status: PrimaryStatus | undefined;
-  #sourceDueMs = 0;
 
   constructor(context: Context, service: Service) {
     this.#context = context;
@@ -68,14 +65,17 @@ export class PrimaryWatch {
       { ...this.#context, config, logger: createLogger({ level: 'silent', format: 'json' }) },
       this.#service.openDestination,
     );
-    const sourceId = (await config.dataDir.clusterId()) ?? idOf(status.source.cluster_id);
-    const known = {
-      source: unseen(sourceId),
-      destination: unseen(idOf(status.destination.cluster_id)),
+    const clusterIds = {
+      source: (await config.dataDir.clusterId()) ?? idOf(status.source.cluster_id),
+      destination: idOf(status.destination.cluster_id),
     };
-    const pair = await this.#read(this.#access, known, facts, signal);
+    const known = {
+      source: unseen(clusterIds.source),
+      destination: unseen(clusterIds.destination),
+    };
+    const pair = withoutSwitchedSource(await this.#read(this.#access, known, facts, signal));
     if (stageOf(this.#service.status()) !== this.#stage) return;
-    const repair = planRepair(pair, facts);
+    const repair = planRepair(pair, { ...facts, clusterIds });
     if (repair !== undefined) {
       const { epoch } = await this.#access.write(repair.at, repair.record, signal);
       return this.#context.logger.info({ epoch }, 'wrote the missing primary record');
@@ -88,7 +88,6 @@ export class PrimaryWatch {
     this.#access?.[Symbol.dispose]();
     this.#access = this.#status = undefined;
     this.#stage = stage;
-    this.#sourceDueMs = 0;
   }
 
   /** Rejects if the cluster that should have the record does not respond. */
@@ -98,7 +97,10 @@ export class PrimaryWatch {
     facts: ServiceFacts,
     signal: AbortSignal,
   ): Promise<PairView> {
-    const readSource = (): Promise<ClusterView> => this.#readSource(access, signal);
+    const readSource = async (): Promise<ClusterView> => {
+      if (!access.hasSource) throw new Error("etcd-syncer has no access to the source's record");
+      return await access.read('source', signal);
+    };
     if (facts.primary === 'source' && facts.isReplica) {
       // The standby is a copy, and a login there would be forwarded to the source.
       return { ...known, source: await readSource() };
@@ -113,18 +115,6 @@ export class PrimaryWatch {
     // A mirror that was never promoted has no reason to ask its source.
     if (pair.destination.records.length === 0) return pair;
     return { ...pair, source: (await readSource().catch(this.#logFailure)) ?? known.source };
-  }
-
-  async #readSource(access: PairAccess, signal: AbortSignal): Promise<ClusterView> {
-    if (!access.hasSource || performance.now() < this.#sourceDueMs)
-      throw new Error("etcd-syncer has no access to the source's record");
-    try {
-      return await access.read('source', signal);
-    } catch (error) {
-      if (REFUSALS.includes(toSyncerError(error).code))
-        this.#sourceDueMs = performance.now() + REFUSED_RETRY_MS;
-      throw error;
-    }
   }
 
   #publish(pair: PairView, facts: ServiceFacts): void {
