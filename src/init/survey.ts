@@ -36,7 +36,7 @@ async function findAnswering(context: Context, cluster: Cluster): Promise<readon
   if (sourceEndpoints.length === 0) return [];
   try {
     const members = sourceCluster({ ...context, config: { ...context.config, sourceEndpoints } });
-    const answers = await members.survey(new AbortController().signal);
+    const answers = await members.survey();
     return answers.filter(each => each.clusterId === cluster.clusterId).map(each => each.endpoint);
   } catch (error) {
     context.logger.debug({ reason: errorText(error) }, "the members' own URLs do not answer");

@@ -26,7 +26,7 @@ interface OutlookHost {
   readonly refusal: () => SyncerError | undefined;
 }
 
-/** Puts a failover's own questions ahead of time, for /status. */
+/** Runs a failover's checks in the background, so that /status can say whether one would work. */
 export class FailoverOutlook {
   readonly #context: Context;
   readonly #host: OutlookHost;

@@ -46,7 +46,7 @@ export async function planUndo(
   signal: AbortSignal,
 ): Promise<MirrorUndo | undefined> {
   const { config } = context;
-  const destination = await readCheckpointsAt(client, context);
+  const destination = await readClusterCheckpoints(client, context.config.checkpointPrefix);
   const checkpoint = await findOwn(context, destination);
   if (checkpoint === undefined) return undefined;
   const standby = { context, client, checkpoint, signal };
@@ -132,15 +132,12 @@ async function proveSource(
   const { header } = await client.readKeys([]);
   if (Number(header?.revision ?? 0) < checkpoint.revision)
     throw new Error(`it is below revision ${checkpoint.revision}, so it was restored or rebuilt`);
-  const { checkpoints = [] } = (await unlessDenied(readCheckpointsAt(client, context))) ?? {};
+  const { checkpoints = [] } =
+    (await unlessDenied(readClusterCheckpoints(client, config.checkpointPrefix))) ?? {};
   const back = checkpoints.find(each => each.clusterId === standbyId);
   if (back && (isActive(back) || (back.promoted?.atMs ?? 0) > checkpoint.promoted.atMs))
     throw new Error('a failback has made it the standby');
   return await unlessDenied(readAuthNames(client));
-}
-
-function readCheckpointsAt(client: EtcdClient, { config }: Context): Promise<ClusterCheckpoints> {
-  return readClusterCheckpoints(client, config.checkpointPrefix);
 }
 
 function describeNames(kind: string, names: readonly string[]): string[] {

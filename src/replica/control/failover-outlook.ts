@@ -18,7 +18,7 @@ const POLL_MS = 3_000;
 const SEARCH_MS = 30_000;
 const code = 'PROMOTE_INCONSISTENT';
 
-/** Puts a failover's own questions ahead of time, for /status: its admission, then its plan. */
+/** Runs a failover's admission and planning, so that /status can say whether one would work. */
 export class FailoverOutlook {
   readonly #context: ModeContext;
   readonly #controller: Controller;

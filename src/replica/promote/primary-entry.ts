@@ -1,7 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { toByteString } from '../../base/model/bytes.ts';
-import type { Member } from '../../base/model/changes.ts';
-import { orAborted } from '../../base/util/or-aborted.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import {
   describeClosed,
@@ -13,10 +11,12 @@ import {
 } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { FAILURE, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { KUBERNETES_KEY } from '../../server/promotion/compaction-facts.ts';
-import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
+import { readAtAnyMember } from '../peer/any-member.ts';
+import type { ClientPortsOptions } from '../peer/client-ports.ts';
 
 /*
  * A promotion may have nothing but the standby's peer ports. It therefore writes the primary record
@@ -63,18 +63,12 @@ async function readStandbyRecord(
   { serializable = false } = {},
 ): Promise<PrimaryRecord | undefined> {
   const { config, logger } = context;
-  using ports = new ClientPorts(context, options);
-  const deadline = AbortSignal.timeout(READ_TIMEOUT_MS);
-  const readAt = async (member: Member): Promise<PrimaryRecord | undefined> =>
-    await tryEachPort(await ports.findFor(member), client => {
-      client.requiresLeader = !serializable;
-      return orAborted(
-        new PrimaryStore(client, config.checkpointPrefix, roles).read({ serializable }),
-        deadline,
-      );
-    });
+  const read = (client: EtcdClient): Promise<PrimaryRecord | undefined> => {
+    client.requiresLeader = !serializable;
+    return new PrimaryStore(client, config.checkpointPrefix, roles).read({ serializable });
+  };
   try {
-    return await orAborted(Promise.any(options.members.map(readAt)), deadline);
+    return await readAtAnyMember(context, options, read, AbortSignal.timeout(READ_TIMEOUT_MS));
   } catch (error) {
     logger.info({ reason: errorText(error) }, 'could not read the primary record');
     return undefined;

@@ -6,7 +6,7 @@ import { isActive } from '../../../checkpoint/upstream.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { keyPages } from '../../../etcd/paging/key-pages.ts';
 
-type Client = Pick<EtcdClient, 'range' | 'endpoints'>;
+type Client = Pick<EtcdClient, 'range'>;
 
 /**
  * Returns the checkpoints of all pairs that replicate, or have replicated, one source to this cluster,
