@@ -63,6 +63,11 @@ export class Cluster {
     return this.#context.config[`${this.#side}Endpoints`];
   }
 
+  /** Undefined until it is stored, or a choice between endpoints has needed it. */
+  get id(): bigint | undefined {
+    return this.#identity.clusterId;
+  }
+
   /** Says which endpoints to remove, if several clusters have answered. */
   get mismatch(): string | undefined {
     const { answers, clusterId } = this.#identity;
@@ -108,10 +113,13 @@ export class Cluster {
    */
   async confirm(clusterId: bigint | undefined): Promise<void> {
     const { config, logger } = this.#context;
-    if (!clusterId || this.endpoints.length === 0) return;
+    // An address in both lists says nothing about which cluster a list stands for.
+    const others = config[this.#side === 'source' ? 'destEndpoints' : 'sourceEndpoints'];
+    const endpoints = this.endpoints.filter(endpoint => !others.includes(endpoint));
+    if (!clusterId || endpoints.length === 0) return;
     await this.#identities.load(logger);
     try {
-      await this.#identities.store(configuredSide(this.#side, config), this.endpoints, clusterId);
+      await this.#identities.store(configuredSide(this.#side, config), endpoints, clusterId);
     } catch (error) {
       logger.warn({ reason: errorText(error) }, "could not save the clusters' IDs");
     }

@@ -1,8 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
+import { isUnreachable } from '../base/errors/error-codes.ts';
 import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { repeat } from '../base/util/pause.ts';
-import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
+import { type Cluster, destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import { ownEndpoints } from '../clusters/identity.ts';
 import type { Context } from '../config/context.ts';
 import { urlOf } from '../etcd/client/endpoints.ts';
@@ -111,40 +112,31 @@ export class MemberPoller {
   }
 
   async #pollAll(signal: AbortSignal): Promise<void> {
-    const context = this.#context;
-    const { source, sourceEndpoints, destEndpoints } = context.config;
-    const deadlineMs = DEADLINE_MS;
-    const openSource = (url: string): Promise<EtcdClient> =>
-      sourceCluster(context).connect({ endpoints: [url], deadlineMs });
-    const openDestination = (url: string): Promise<EtcdClient> =>
-      destinationCluster(context).connect({ endpoints: [url], deadlineMs });
-    await Promise.all([
-      ...(source === 'zookeeper' ? [] : sourceEndpoints).map(url =>
-        this.#poll(url, openSource, signal),
-      ),
-      ...destEndpoints.map(url => this.#poll(url, openDestination, signal)),
-    ]);
+    const clusters = [destinationCluster(this.#context)];
+    if (this.#context.config.source !== 'zookeeper') clusters.push(sourceCluster(this.#context));
+    await Promise.all(
+      clusters.flatMap(cluster => cluster.endpoints.map(url => this.#poll(url, cluster, signal))),
+    );
   }
 
-  async #poll(
-    url: string,
-    open: (url: string) => Promise<EtcdClient>,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #poll(url: string, cluster: Cluster, signal: AbortSignal): Promise<void> {
     const endpoint = this.#endpoints.get(url) ?? {};
     this.#endpoints.set(url, endpoint);
     if (performance.now() < (endpoint.retryAtMs ?? 0)) return;
     try {
-      endpoint.client ??= await open(url);
+      endpoint.client ??= await cluster.connect({ endpoints: [url], deadlineMs: DEADLINE_MS });
       endpoint.client.requiresLeader = false;
-      endpoint.view = await orAborted(viewOf(endpoint.client), signal);
-      endpoint.responds = true;
+      const view = await orAborted(viewOf(endpoint.client), signal);
+      // A cluster that has replaced the known one gives its names only once it is replicated.
+      endpoint.responds = ['0', cluster.id?.toString(16) ?? view.clusterId].includes(
+        view.clusterId,
+      );
+      if (endpoint.responds) endpoint.view = view;
     } catch (error) {
       if (signal.aborted) return;
       const { code, message: reason } = toSyncerError(error);
       this.#context.logger.debug({ url, code, reason }, 'could not list the members');
-      endpoint.responds =
-        code === 'SOURCE_UNREACHABLE' || code === 'DEST_UNREACHABLE' ? false : undefined;
+      endpoint.responds = isUnreachable(code) ? false : undefined;
       if (code !== 'SOURCE_UNAUTHORISED' && code !== 'DEST_UNAUTHORISED') return;
       // The next client reads the password again.
       endpoint.client?.close();

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { destinationCluster, sourceCluster } from '../../src/clusters/cluster.ts';
+import { completeEtcdctl } from '../../src/clusters/etcdctl-commands.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { reverseConfig } from '../../src/mirror/failback/reverse-options.ts';
@@ -96,4 +97,19 @@ test('a mixed list is refused under the name of its option, also when the roles 
     using client = await cluster.connect();
     await expect(nameAt(client)).rejects.toThrow('remove the wrong one from --dest-endpoints');
   }
+});
+
+test("a dead address in both lists does not give one cluster the other's identity", async () => {
+  const flags = { sourceEndpoints: [DEAD, FOREIGN] };
+  const context = contextWith([DEAD, OWN], { isKnown: false, flags });
+  await destinationCluster(context).confirm(BigInt(`0x${ownId}`));
+  using client = await sourceCluster(context).connect();
+  expect(await nameAt(client)).toBe('foreign');
+});
+
+test('a suggested etcdctl command leaves a foreign endpoint out', async () => {
+  const context = contextWith([FOREIGN, OWN]);
+  await destinationCluster(context).survey();
+  const suggest = (at: string) => `\`etcdctl alarm disarm --endpoints=${at}\``;
+  expect(completeEtcdctl(suggest('DESTINATION'), context.config, false)).toBe(suggest(OWN));
 });

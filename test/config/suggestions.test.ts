@@ -1,8 +1,9 @@
 import { execFileSync } from 'node:child_process';
 import { expect, test } from 'vitest';
+import { completeEtcdctl } from '../../src/clusters/etcdctl-commands.ts';
 import { loadConfig, loadSettings } from '../../src/config/load.ts';
 import { storedOptionsText } from '../../src/config/stored-options.ts';
-import { completeCommands, completeEtcdctl } from '../../src/config/suggestions.ts';
+import { completeCommands } from '../../src/config/suggestions.ts';
 import { CertificateFolder } from '../kit/certs.ts';
 
 test.each([

@@ -1,5 +1,6 @@
+import { completeEtcdctl } from '../../../clusters/etcdctl-commands.ts';
 import type { Config } from '../../../config/options.ts';
-import { completeCommands, completeEtcdctl } from '../../../config/suggestions.ts';
+import { completeCommands } from '../../../config/suggestions.ts';
 import type { MemberList } from '../fields/member-list.ts';
 import type { Status } from '../status.ts';
 
