@@ -167,9 +167,14 @@ export class Controller implements OperationHost {
     failed.throwIfAborted();
   }
 
+  /** Returns why the current role does not allow the request, if it does not. */
+  refusalOf(request: OperatorRequest, state = this.state): SyncerError | undefined {
+    return findRefusal(state, request);
+  }
+
   /** Throws if the current role does not allow the request. */
   admit(request: OperatorRequest, state = this.state): void {
-    const refusal = findRefusal(state, request);
+    const refusal = this.refusalOf(request, state);
     if (refusal !== undefined) throw refusal;
   }
 

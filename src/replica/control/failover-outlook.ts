@@ -8,7 +8,6 @@ import {
 import type { HaStatus } from '../../server/status/fields/ha-status.ts';
 import { Poll } from '../../server/status/probes/poll.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
-import { findRefusal } from '../core/admission.ts';
 import { describeFailoverBlocker } from '../promote/failover-blocker.ts';
 import type { Controller } from './controller.ts';
 import type { UndoRequests } from './undo-requests.ts';
@@ -43,7 +42,8 @@ export class FailoverOutlook {
     const { state, direction } = this.#controller;
     if (state.planning !== undefined) return undecided('another operation is just starting');
     const { result } = this.#poll;
-    const refusal = findRefusal(state, state.undo ? 'fail-over' : 'promote') ?? result?.error;
+    const refusal =
+      this.#controller.refusalOf(state.undo ? 'fail-over' : 'promote') ?? result?.error;
     if (refusal !== undefined) return blockedBy(refusal);
     if (state.undo?.isOwnUndo) return undecided('an undo has to end first');
     if (state.undo)
