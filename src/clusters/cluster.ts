@@ -107,6 +107,12 @@ export class Cluster {
     });
   }
 
+  /** The ID that replication last confirmed. A command must not write to a replacement unasked. */
+  async storedId(): Promise<bigint | undefined> {
+    await this.#identities.load(this.#context.logger);
+    return this.#identities.storedIdAt(this.endpoints);
+  }
+
   /**
    * Records the ID of the cluster that replication uses, for commands and the next start. The
    * caller holds the data directory's lock. Never rejects.

@@ -98,6 +98,10 @@ export class Identities {
     return identity;
   }
 
+  storedIdAt(endpoints: readonly string[]): bigint | undefined {
+    return storedIdOf(endpoints, this.#stored);
+  }
+
   /** Takes effect in this process even if it throws DATA_DIR. */
   async store(side: Side, endpoints: readonly string[], clusterId: bigint): Promise<void> {
     const cluster = { cluster_id: clusterId.toString(16), endpoints };

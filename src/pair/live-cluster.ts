@@ -49,6 +49,8 @@ export interface LiveCluster extends ClusterFacts {
   readonly pair: Readonly<Record<Side, bigint | undefined>>;
   /** undefined if no pair is configured, or its destination does not answer. */
   readonly primary: Side | undefined;
+  /** The cluster that the pair had at these endpoints, unless the operator has named them. */
+  readonly expectedId?: bigint | undefined;
 }
 
 /** True if `findCluster` needs no endpoints. */
@@ -84,7 +86,11 @@ export async function findCluster(
   }
   const found = primary === 'destination' ? destination : source;
   if (found instanceof Error) throw found;
-  if (found !== undefined) return { ...found, context: sides[primary ?? 'source'], pair, primary };
+  if (found !== undefined) {
+    const side = sides[primary ?? 'source'];
+    const expectedId = await sourceCluster(side).storedId();
+    return { ...found, context: side, pair, primary, expectedId };
+  }
   const text =
     'name the cluster that clients use now with --endpoints, or pass the --config of `run`';
   throw new SyncerError('CONFIG_INVALID', text);

@@ -4,7 +4,8 @@ import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { OrdinaryPair } from '../replica/kit/ordinary-pair.ts';
+import { Program } from '../kit/program.ts';
+import { headerOf, OrdinaryPair } from '../replica/kit/ordinary-pair.ts';
 
 const programs = await binariesFor('3.6');
 
@@ -47,5 +48,34 @@ test.each(['mirror', 'replica'])(
     await pair.succeed(instance, 'promote', '--accept-loss');
     await at(b, 1, 'put', 'later', 'value');
     for (const cluster of [a, b]) expect(await at(cluster, 0, 'get', '', '--prefix')).toBe('');
+  },
+);
+
+test.each(['mirror', 'replica'])(
+  "no command in %s mode writes to a stranger at the source's only address",
+  async mode => {
+    await using pair = await OrdinaryPair.start({ programs });
+    const { a } = pair;
+    pair.args[0] = `--mode=${mode}`;
+    const instance = await pair.createInstance();
+    await a.etcdctl(['put', 'key', 'value']);
+    instance.start();
+    await instance.until(({ verdict }) => verdict?.state === 'good');
+    await takeFirstAddress(a);
+    await a.ready();
+    await a.etcdctl(['put', 'key', 'unrelated']);
+    const before = await headerOf(a);
+    // A replica's standby may already have noticed that it has no source, and then does not answer.
+    const undoRefusal = `--allow-cluster=${before.id}|could not ask the standby`;
+    for (const [line, reason] of [
+      ['undo --from-cluster --revisions=2 --apply', undoRefusal],
+      ['probe --count=1', 'SOURCE_CLUSTER_MISMATCH'],
+      [`promote --confirm-primary=${before.id}`, '--cluster-id'],
+    ] as const) {
+      await using program = new Program([...line.split(' '), `--data-dir=${instance.dataDir}`]);
+      expect(await program.exited(), line).not.toBe(0);
+      expect(program.stderr).toMatch(new RegExp(reason));
+      expect(await headerOf(a), line).toEqual(before);
+    }
   },
 );

@@ -10,9 +10,9 @@ import {
   keyTestOf,
   type Selection,
 } from '../../history/selection.ts';
+import type { Mapping } from '../../pair/undo-mapping.ts';
 import { parseCount } from '../options/command-options.ts';
 import { parseTime } from './parse-time.ts';
-import type { Mapping } from './undo-mapping.ts';
 
 /* The flags with which `history` and `undo` select writes. */
 

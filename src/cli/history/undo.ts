@@ -11,13 +11,13 @@ import { UndoPlan } from '../../history/undo/plan.ts';
 import { earliestTime, findSpan } from '../../history/undo/span.ts';
 import { type KeyAction, Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../../pair/live-cluster.ts';
+import { checkpointKeysOf, findMapping, requireUnmirrored } from '../../pair/undo-mapping.ts';
 import { addOptions, parseClusterId } from '../options/command-options.ts';
 import { printLines } from '../terminal/command-io.ts';
 import { addInputFlags, type InputFlags } from './flags.ts';
 import { describeLag, type HistoryInput, withHistory } from './input.ts';
 import { describeUnsearched } from './report.ts';
 import { addSelectionFlags, type SelectionFlags, selectionOf } from './selection.ts';
-import { checkpointKeysOf, findMapping, requireUnmirrored } from './undo-mapping.ts';
 import { planLines, resultLines, type UndoReport, undoJson } from './undo-report.ts';
 
 interface UndoFlags extends InputFlags, SelectionFlags, Overrides {

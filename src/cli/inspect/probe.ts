@@ -117,7 +117,8 @@ async function openProbedSource(
       [Symbol.dispose]: () => access[Symbol.dispose](),
     };
   }
-  const client = await sourceCluster(contextOf(config, logger)).connect();
+  const cluster = sourceCluster(contextOf(config, logger));
+  const client = await cluster.connect({ clusterId: await cluster.storedId() });
   return {
     probed: new ProbedEtcd(client),
     [Symbol.dispose]: () => client.close(),

@@ -244,9 +244,9 @@ function validateFlags(flags: PromoteFlags): void {
 async function undo(flags: Record<string, unknown> & PromoteFlags): Promise<boolean> {
   if (!(await isMirror(flags))) return await (await import('./undo-replica.ts')).undoReplica(flags);
   const { undoMirror } = await import('./undo-mirror.ts');
-  return await undoMirror(withReadableLog(await currentConfigOf(flags), flags), flags, () =>
-    readService(flags),
-  );
+  const { completeConfig } = await import('../options/load-config.ts');
+  const config = await currentConfigOf(flags, completeConfig);
+  return await undoMirror(withReadableLog(config, flags), flags, () => readService(flags));
 }
 
 async function promote(

@@ -7,19 +7,17 @@ import type { Config } from '../../config/options.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { planUndo } from '../../mirror/rehearsal/plan.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
-import { completeConfig } from '../options/load-config.ts';
 import { sourceOf } from '../sources.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
 
 /** Runs `promote --undo` in this process. The service notices the result at the destination. */
 export async function undoMirror(
-  given: Config,
+  config: Config,
   flags: UndoFlags,
   readService: ReadService,
 ): Promise<boolean> {
-  requireEndpoints('dest', given);
-  const config = await completeConfig(given);
+  requireEndpoints('dest', config);
   const context = contextOf(config, stderrLogger(config));
   const signal = interruptSignal('the command was interrupted: repeat it to continue');
   const service = await readService();

@@ -1,5 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
+import { destinationCluster, sourceCluster } from '../cluster.ts';
 import {
   type ClusterView,
   otherSide,
@@ -24,7 +25,8 @@ interface Confirmation {
 /**
  * Writes an open record that names a cluster, on the operator's word.
  *
- * @param ids `standby` is needed only if that cluster is down, and no single record names it
+ * @param ids `standby` is needed if that cluster is down and no single record names it, or if the
+ *   primary is new to the pair
  */
 export async function confirmPrimary(
   context: Context,
@@ -49,12 +51,29 @@ export async function confirmPrimary(
   };
   const [source, destination] = await Promise.all([read('source'), read('destination')]);
   const earliest = nextEpoch(Date.now(), await readHighestEpoch(context));
-  const { primary, record } = planConfirmation({ source, destination }, ids.primary, earliest);
+  const pair = { source, destination };
+  const { primary, record } = planConfirmation(pair, ids.primary, earliest);
+  if (ids.standby === undefined && pair[primary].records.length === 0)
+    await refuseStranger(context, primary, record);
   if ((await access.write(primary, record, signal)).epoch === record.epoch) return record;
   throw new SyncerError(
     'PROMOTE_UNDER_WAY',
     'the primary record has just changed: see `etcd-syncer status`',
   );
+}
+
+/** Without a record, only the operator can tell a restored cluster from an unrelated one at its address. */
+async function refuseStranger(
+  context: Context,
+  side: PairSide,
+  { primary, standby }: PrimaryRecord,
+): Promise<void> {
+  const expected = await (side === 'source' ? sourceCluster : destinationCluster)(
+    context,
+  ).storedId();
+  if (expected === undefined || expected === primary) return;
+  const text = `the ${side} of this pair is cluster ${expected.toString(16)}, not ${primary.toString(16)}. If a restore has changed its ID, add --cluster-id=${standby.toString(16)}`;
+  throw new SyncerError('CONFIG_INVALID', text);
 }
 
 /**

@@ -62,6 +62,10 @@ export async function releaseStandby(
   await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
   const identity = await dataDir.identity.read();
   if (identity !== undefined) await recordLeft(dataDir, identity.memberId);
+  if (identity !== undefined && sourceId !== undefined && sourceId !== identity.clusterId) {
+    const text = `cluster ${formatId(sourceId)} has replaced the source at its endpoints. If cluster ${formatId(identity.clusterId)} still exists, remove learner ${formatId(identity.memberId)} from it`;
+    logger.warn({ code: 'SOURCE_CLUSTER_MISMATCH' }, text);
+  }
   await adoptionFile(dataDir).remove();
   await dataDir.standbySaved.remove();
   const learners = sourceId === undefined ? undefined : await removeOwnLearners(context, sourceId);

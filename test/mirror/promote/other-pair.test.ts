@@ -32,7 +32,9 @@ async function runningSyncer(): Promise<{ readonly url: string; readonly posts: 
 
 function memberOf(clusterId: bigint): Promise<string> {
   const header = { cluster_id: toLong(clusterId) };
-  return fakeMember({ 'KV/Range': () => pb.RangeResponse.encode({ header }).finish() });
+  return fakeMember({
+    'Cluster/MemberList': () => pb.MemberListResponse.encode({ header }).finish(),
+  });
 }
 
 async function promote(url: string, destination: string): Promise<unknown> {

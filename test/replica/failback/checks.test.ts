@@ -25,7 +25,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
   const nothing = async () => undefined;
   const parts = {
     disconnect: nothing,
-    log: { lastIndex: 50 },
+    log: { lastIndex: 50, hardState: { term: 2 } },
     link: { node: { commit }, leaderCommit: { rate: 0, msSinceCaughtUp: 0 }, members: [] },
     clientPorts: { members: [] },
     cluster: { virtual: [{ id: 1n, peerUrls: ['http://127.0.0.1:2391'] }] },

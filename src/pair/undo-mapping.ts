@@ -1,15 +1,15 @@
-import { SyncerError } from '../../base/errors/errors.ts';
-import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import { KeyFilter } from '../../base/model/key-filter.ts';
-import { checkpointKey, filterHash } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
-import { isActive } from '../../checkpoint/upstream.ts';
-import { primaryPrefix } from '../../clusters/primary/record.ts';
-import { keyFilterOf } from '../../config/key-filter.ts';
-import type { Config } from '../../config/options.ts';
-import type { Timeline } from '../../history/replay/timeline.ts';
-import type { UndoPlan } from '../../history/undo/plan.ts';
-import { isOriginOf, type LiveCluster, sideOf } from '../../pair/live-cluster.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { KeyFilter } from '../base/model/key-filter.ts';
+import { checkpointKey, filterHash } from '../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
+import { isActive } from '../checkpoint/upstream.ts';
+import { primaryPrefix } from '../clusters/primary/record.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
+import type { Config } from '../config/options.ts';
+import type { Timeline } from '../history/replay/timeline.ts';
+import type { UndoPlan } from '../history/undo/plan.ts';
+import { isOriginOf, type LiveCluster, sideOf } from './live-cluster.ts';
 
 /** Returns a key's name in the cluster that `undo` writes to; undefined if it was not copied there. */
 export type Mapping = (key: ByteString) => ByteString | undefined;
@@ -28,11 +28,14 @@ export function findMapping(
   timeline: Timeline,
   allowedId: bigint | undefined,
 ): Mapping {
-  const { clusterId, checkpoints, primary } = cluster;
+  const { clusterId, checkpoints, primary, expectedId = clusterId } = cluster;
   const [found, wanted] = [clusterId, allowedId ?? timeline.clusterId].map(id => id.toString(16));
   const refuse = (reason: string): SyncerError => refusal(cluster, reason);
   if (allowedId !== undefined && ![allowedId, 0n].includes(clusterId))
     throw refuse(`not to ${wanted}`);
+  const ifSuccessor = `If it has taken that cluster's place, add --allow-cluster=${found}`;
+  if (allowedId === undefined && ![expectedId, 0n].includes(clusterId))
+    throw refuse(`not to ${expectedId.toString(16)}. ${ifSuccessor}`);
   // Undoing a write of the primary record would send clients back to the old primary.
   const records = primaryPrefix(config.checkpointPrefix);
   const sameName: Mapping = key => (key.startsWith(records) ? undefined : key);
@@ -46,7 +49,7 @@ export function findMapping(
   if (!isSuccessor && allowedId === undefined) {
     const other =
       timeline.clusterId === 0n ? 'which has no member of the snapshot' : `not to ${wanted}`;
-    throw refuse(`${other}. If it has taken that cluster's place, add --allow-cluster=${found}`);
+    throw refuse(`${other}. ${ifSuccessor}`);
   }
 
   const filter = keyFilterOf(config);
