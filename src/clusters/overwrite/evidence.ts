@@ -37,6 +37,19 @@ export interface ResyncEvidence {
   readonly isPrimary: boolean;
 }
 
+/** The target is an ordinary cluster that is about to be fenced, and is `destination` in the pair. */
+export interface AdoptionEvidence {
+  readonly kind: 'adoption';
+  readonly pair: PairView;
+}
+
+/** An adoption that an earlier process left at its point of no return. */
+export interface ResumedAdoptionEvidence {
+  readonly kind: 'resumed-adoption';
+  /** Whether the target is still as that process left it; undefined if it does not respond. */
+  readonly isFenced: boolean | undefined;
+}
+
 /** A snapshot for all members of a replica's standby. Every adoption and failback ends with one. */
 export interface SeedingEvidence {
   readonly kind: 'seeding';
@@ -48,4 +61,10 @@ export interface SeedingEvidence {
   readonly saved: { readonly from: number; readonly to: number };
 }
 
-export type Evidence = UndoEvidence | FailbackEvidence | ResyncEvidence | SeedingEvidence;
+export type Evidence =
+  | UndoEvidence
+  | FailbackEvidence
+  | ResyncEvidence
+  | AdoptionEvidence
+  | ResumedAdoptionEvidence
+  | SeedingEvidence;

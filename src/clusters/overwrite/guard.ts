@@ -2,8 +2,10 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { decidePrimary, standbyState } from '../primary/decide.ts';
 import type {
+  AdoptionEvidence,
   Evidence,
   FailbackEvidence,
+  ResumedAdoptionEvidence,
   ResyncEvidence,
   SeedingEvidence,
   UndoEvidence,
@@ -28,6 +30,11 @@ export function findObjection(evidence: Evidence, isConfirmed = false): Objectio
   return isConfirmed && objection?.kind === 'unproven' ? undefined : objection;
 }
 
+/** Returns an objection only if the target has moved on, and none for a lack of evidence. */
+export function findContradiction(evidence: Evidence): Objection | undefined {
+  return findObjection(evidence, true);
+}
+
 /** Throws `code` unless the target may be overwritten. */
 export function guardOverwrite(evidence: Evidence, code: ErrorCode, isConfirmed = false): void {
   const objection = findObjection(evidence, isConfirmed);
@@ -42,6 +49,10 @@ function objectionTo(evidence: Evidence): Objection | undefined {
       return objectionToFailback(evidence);
     case 'resync':
       return objectionToResync(evidence);
+    case 'adoption':
+      return objectionToAdoption(evidence);
+    case 'resumed-adoption':
+      return objectionToResumedAdoption(evidence);
     case 'seeding':
       return objectionToSeeding(evidence);
   }
@@ -79,6 +90,20 @@ function objectionToResync({ isFollowing, isPrimary }: ResyncEvidence): Objectio
   return isPrimary
     ? primary('the destination has no checkpoint, and the primary record names it as the primary')
     : unproven('the destination has no checkpoint');
+}
+
+/** It can be confirmed, because it is the last resort for a promotion that cannot be undone. */
+function objectionToAdoption({ pair }: AdoptionEvidence): Objection | undefined {
+  if (standbyState(pair, 'destination') === 'following') return undefined;
+  if (decidePrimary(pair).primary !== 'destination') return undefined;
+  return unproven('the primary record names the destination as the primary');
+}
+
+function objectionToResumedAdoption({ isFenced }: ResumedAdoptionEvidence): Objection | undefined {
+  if (isFenced) return undefined;
+  return isFenced === undefined
+    ? unproven('the destination does not prove that it is still fenced')
+    : outdated('the destination has been seeded, promoted or released since that adoption');
 }
 
 function objectionToSeeding({

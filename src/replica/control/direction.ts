@@ -89,8 +89,11 @@ export class Direction {
     this.role = firstRole(options.purpose);
     this.#options = options;
     this.#source = options.start.source;
-    const undo = options.purpose === 'rehearse' ? options.records.store.record.undo : undefined;
-    this.protection = undo?.promotion && new Protection(context, undo.promotion, undo.owner);
+    const { store } = options.records;
+    const undo = options.purpose === 'rehearse' ? store.record.undo : undefined;
+    this.protection =
+      undo?.promotion &&
+      new Protection(context, undo.promotion, undo.owner, () => store.record.undo);
   }
 
   /** Available after the `starting` role, like `instance`. */

@@ -25,6 +25,8 @@ interface ReplaceLearnerOptions {
   readonly formerId: bigint | undefined;
   /** This instance's learner, if it has acknowledged entries that the local log lacks. */
   readonly lostId: bigint | undefined;
+  /** Awaited before a learner is removed or added. */
+  readonly beforeChange?: () => Promise<void>;
   /** Aborted when this instance is no longer active. */
   readonly signal: AbortSignal;
 }
@@ -48,7 +50,10 @@ export async function replaceLearner(
   const remove = (): Promise<boolean> => removeOtherLearners(context, client, options);
   const removeOthers = (): Promise<boolean> =>
     retry(remove, { logger, signal, what, maxDelayMs: 1_000, onRetry });
-  const checkReady = async (): Promise<void> => signal.throwIfAborted();
+  const checkReady = async (): Promise<void> => {
+    await options.beforeChange?.();
+    signal.throwIfAborted();
+  };
   const isTakeover = (await removeOthers()) || options.formerId !== undefined;
   for (;;) {
     try {
@@ -64,7 +69,14 @@ export async function replaceLearner(
 async function removeOtherLearners(
   { config, logger }: RunContext,
   client: EtcdClient,
-  { source: { http, peerTls: tls }, clusterId, formerId, lostId, signal }: ReplaceLearnerOptions,
+  {
+    source: { http, peerTls: tls },
+    clusterId,
+    formerId,
+    lostId,
+    beforeChange,
+    signal,
+  }: ReplaceLearnerOptions,
 ): Promise<boolean> {
   await untilMembersAreCurrent({ source: client, clusterId, signal });
   const listed = await listMembers(client);
@@ -95,6 +107,7 @@ async function removeOtherLearners(
   await requireReachableMember(http, listed.members);
   const urls = { listenUrls: config.listenPeerUrls, advertiseUrls: peerUrls };
   await verifyPeerUrls({ ...urls, http, tls, logger, signal });
+  await beforeChange?.();
   for (const id of remove) {
     signal.throwIfAborted();
     await removeMember(client, id);

@@ -2,7 +2,11 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
-import { findObjection, type Objection } from '../../clusters/overwrite/guard.ts';
+import {
+  findContradiction,
+  findObjection,
+  type Objection,
+} from '../../clusters/overwrite/guard.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -127,6 +131,17 @@ export async function guardUndo(
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     return { blocker: `the standby cannot be identified: ${error.message}` };
+  }
+}
+
+/** True if the standby has moved on from the promotion. One that cannot be read contradicts nothing. */
+export async function hasMovedOn(context: Context, target: UndoTarget): Promise<boolean> {
+  try {
+    return findContradiction(await readUndoEvidence(context, target)) !== undefined;
+  } catch (error) {
+    if (!(error instanceof SyncerError)) throw error;
+    context.logger.debug({ reason: error.message }, 'could not read the standby');
+    return false;
   }
 }
 

@@ -14,6 +14,7 @@ import { FeedFollower } from '../ha/follower.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import type { PromotionToUndo, UndoRecord } from '../records/undo-record.ts';
 import { Base } from './base.ts';
+import { hasMovedOn, undoTargetOf } from './evidence.ts';
 import { isOwner, ownInstance } from './owner.ts';
 import { Receiver } from './receiver.ts';
 
@@ -36,12 +37,19 @@ export class Protection {
   readonly #context: ModeContext;
   readonly #promotion: PromotionToUndo;
   readonly #owner: UndoRecord['owner'];
+  readonly #currentRecord: () => UndoRecord | undefined;
   #parts: Parts | undefined;
 
-  constructor(context: ModeContext, promotion: PromotionToUndo, owner: UndoRecord['owner']) {
+  constructor(
+    context: ModeContext,
+    promotion: PromotionToUndo,
+    owner: UndoRecord['owner'],
+    currentRecord: () => UndoRecord | undefined,
+  ) {
     this.#context = context;
     this.#promotion = promotion;
     this.#owner = owner;
+    this.#currentRecord = currentRecord;
   }
 
   /** True if a failover on this instance would have the source's data. */
@@ -114,7 +122,16 @@ export class Protection {
       }
       const feed = new Feed({ log: storage.log, dataDir, logger });
       const promotion = this.#promotion;
-      const receiver = new Receiver(context, { source, storage, promotion, feed, signal });
+      const isOutdated = (): Promise<boolean> =>
+        hasMovedOn(context, undoTargetOf(promotion, this.#currentRecord()));
+      const receiver = new Receiver(context, {
+        source,
+        storage,
+        promotion,
+        feed,
+        isOutdated,
+        signal,
+      });
       return keep(
         () => receiver.isFollowing,
         { receiver, feed },

@@ -1,6 +1,7 @@
 import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
 import { acquireLearner } from '../../learner/membership/acquire-learner.ts';
@@ -23,6 +24,8 @@ interface ReceiverOptions {
   readonly storage: Storage;
   readonly promotion: PromotionToUndo;
   readonly feed: Feed;
+  /** Asks the standby whether this instance has missed the rehearsal's end. */
+  readonly isOutdated: () => Promise<boolean>;
   readonly signal: AbortSignal;
 }
 
@@ -80,15 +83,24 @@ export class Receiver {
     const { source, promotion, signal } = this.#options;
     const formerId = promotion.learner || undefined;
     await requireKnownLearner(this.#context, formerId, signal);
+    const beforeChange = (): Promise<void> => this.#waitWhileOutdated();
     if (this.#mayReplace) {
       const ids = { clusterId: promotion.source, formerId, lostId: this.#lostId };
-      return await replaceLearner(this.#context, { source, ...ids, signal });
+      return await replaceLearner(this.#context, { source, ...ids, beforeChange, signal });
     }
     return await acquireLearner(this.#context, source, {
       signal,
       onRetry: error => void this.#context.errors.record(error),
-      checkReady: async () => signal.throwIfAborted(),
+      checkReady: beforeChange,
     });
+  }
+
+  /** An outdated instance's learner would displace the current one, or block a failback. */
+  async #waitWhileOutdated(): Promise<void> {
+    const { isOutdated, signal } = this.#options;
+    for (let checks = 1; await orAborted(isOutdated(), signal); checks += 1)
+      await pause(backoffMs(checks, BACKOFF), signal);
+    signal.throwIfAborted();
   }
 
   /** Rejects with the reason why this learner receives no more. */

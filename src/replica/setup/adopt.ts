@@ -65,7 +65,13 @@ export async function adoptDestination(
   if (dryRun) return report;
   const askedMs = performance.now();
   await confirm(report);
-  if (performance.now() - askedMs > RECHECK_MS) plan = await makePlan(context, peers, options);
+  if (performance.now() - askedMs > RECHECK_MS) {
+    const wasWarned = plan.overruled !== undefined;
+    plan = await makePlan(context, peers, options);
+    refuse(
+      !wasWarned && plan.overruled && `${plan.overruled.reason}, unlike in the confirmed plan`,
+    );
+  }
   if (directed.config.standbyPeers.length === 0) await rememberStandby(context, plan);
 
   signal.throwIfAborted();
@@ -113,8 +119,13 @@ function reportOfPlan({
   record,
   source,
   destination: { contents, origin },
+  overruled,
 }: AdoptionPlan): AdoptReport {
   const fall = `the destination's revision falls from ${contents.revision} to ${source.revision}: restart any client that has used it`;
   const warnings = contents.revision > source.revision ? [fall] : [];
+  if (overruled !== undefined)
+    warnings.push(
+      `${overruled.reason}: move its clients to the source and, once it is seeded, run \`etcd-syncer promote --confirm-primary=${formatId(source.clusterId)}\``,
+    );
   return { ...reportOf(record), origin, contents: describeContents(contents) ?? 'none', warnings };
 }

@@ -4,6 +4,7 @@ import { FROM_KEY } from '../../base/model/ranges.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { findObjection, type Objection } from '../../clusters/overwrite/guard.ts';
 import type { Context } from '../../config/context.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { isWildcard } from '../../config/values.ts';
@@ -12,6 +13,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { openSource, type SourceAccess } from '../../learner/membership/source-access.ts';
 import { listMembers } from '../../learner/membership/source-members.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
+import { formatId } from '../../transport/peer-http.ts';
 import type { MemberClients } from '../adoption/member-clients.ts';
 import { ATTEMPTS, adoptionMembers, reservationId } from '../cluster/adoption-members.ts';
 import { hasPublished } from '../cluster/attributes.ts';
@@ -40,6 +42,7 @@ import type { AdoptionRecord } from '../records/adoption-record.ts';
 import { namesOf } from '../recovery/members.ts';
 import { virtualPortProblem } from '../switchover/connections.ts';
 import { findOrigin, logInAtDestination, readContents } from './destination.ts';
+import { readAdoptionEvidence } from './evidence.ts';
 import { inspectStandby } from './former-standby.ts';
 import { ownLearners } from './own-learners.ts';
 import { refuse, waitingFor } from './refusals.ts';
@@ -67,7 +70,12 @@ export interface AdoptionPlan {
   readonly record: AdoptionRecord;
   readonly source: Source & ClusterView;
   readonly destination: Destination;
+  /** The guard's objection, if --force has overruled one. */
+  readonly overruled?: Objection | undefined;
 }
+
+type Inspection = Pick<AdoptionPlan, 'destination' | 'overruled'> &
+  Pick<AdoptionRecord, 'cluster' | 'termLimit'>;
 
 /** Throws ADOPTION_REFUSED, or ADOPTION_WAITING if the destination may yet become fit. */
 export async function planAdoption(context: Context, options: PlanOptions): Promise<AdoptionPlan> {
@@ -80,7 +88,7 @@ export async function planAdoption(context: Context, options: PlanOptions): Prom
   refuse(findPairBlocker(source, { clusterId, hasLearner }));
 
   const isStandby = members.some(isVirtual);
-  const { destination, ...found } = isStandby
+  const { destination, overruled, ...found }: Inspection = isStandby
     ? await inspectStandby(context, options, source)
     : await inspectOrdinary(context, options, source, client);
   await client.requireRoot();
@@ -94,7 +102,7 @@ export async function planAdoption(context: Context, options: PlanOptions): Prom
     );
   const kind = isStandby ? 'reseed' : kindOf(request);
   const record = { ...found, kind, sourceId: source.clusterId, startedMs: Date.now() };
-  return { record, source, destination };
+  return { record, source, destination, overruled };
 }
 
 function kindOf(request: AdoptRequest | undefined): AdoptionRecord['kind'] {
@@ -118,7 +126,7 @@ async function inspectOrdinary(
   { view: { clusterId, members: real }, peers, request, signal }: PlanOptions,
   source: Source,
   sourceClient: EtcdClient,
-): Promise<{ destination: Destination; cluster: StandbyCluster; termLimit: number }> {
+): Promise<Inspection> {
   const ports = new PeerPorts(peers.http, clusterId, context.logger);
   const failures = await Promise.all(real.map(member => findFailure(ports, member, real)));
   const working = real.filter((_, i) => failures[i] === undefined);
@@ -142,12 +150,23 @@ async function inspectOrdinary(
     watchers: await countWatchers(clientPorts),
     isWritten: revision > contents.revision,
   };
-  refuse(...findDataBlockers(source, destination, request));
+  const evidence = await readAdoptionEvidence(context, sourceClient, client);
+  const objection = findObjection(evidence, request?.force);
+  refuse(
+    objection &&
+      `${objection.reason}: only if clients use the source instead, run \`etcd-syncer promote --confirm-primary=${formatId(source.clusterId)}\``,
+    ...findDataBlockers(source, destination, request),
+  );
   if (working.length < real.length) throw notReady;
 
   const urls = standbyAdvertiseUrls(context.config);
   const virtual = adoptionMembers(await nextReservation(ports, real), real, urls);
-  return { destination, cluster: { clusterId, real, virtual }, termLimit: termLimitAfter(term) };
+  return {
+    destination,
+    cluster: { clusterId, real, virtual },
+    termLimit: termLimitAfter(term),
+    overruled: findObjection(evidence),
+  };
 }
 
 /** Returns undefined if the member has a leader, and the list is current. */

@@ -4,6 +4,7 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import { syncDirectory } from '../../base/util/files.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
+import { findContradiction } from '../../clusters/overwrite/guard.ts';
 import type { Context } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { downloadSnapshot } from '../../old-source/save.ts';
@@ -22,6 +23,7 @@ import {
   adoptionFile,
 } from '../records/adoption-record.ts';
 import { contentsOf, logInAtDestination } from './destination.ts';
+import { readResumedEvidence } from './evidence.ts';
 import { type SaveData, saveStandby } from './former-standby.ts';
 import { removeOwnLearners } from './own-learners.ts';
 import { refuse, waitingFor } from './refusals.ts';
@@ -76,11 +78,12 @@ export class Adoption implements Steps {
   }
 
   /**
-   * Returns false if an earlier process's adoption was rolled back, or another one has the cluster.
-   * Throws ADOPTION_FAILED after any other rollback.
+   * Returns false if an earlier process's adoption was rolled back or is outdated, or another one has
+   * the cluster. Throws ADOPTION_FAILED after any other rollback.
    */
   async run(): Promise<boolean> {
     using _ = this.#cluster;
+    if (await this.#dropIfOutdated()) return false;
     if ((await this.runner.run(this.#halt)) === 'completed') return true;
     const { failure } = this.runner;
     if (failure === undefined || toSyncerError(failure).code === 'ADOPTION_WAITING') return false;
@@ -130,6 +133,22 @@ export class Adoption implements Steps {
 
   async finish(): Promise<void> {
     await adoptionFile(this.#context.config.dataDir).remove();
+  }
+
+  /**
+   * The earlier steps check the reservation themselves. Unlike a rollback, this keeps the saved data,
+   * which may be the only copy. A silent cluster is left to the guard before the seeding.
+   */
+  async #dropIfOutdated(): Promise<boolean> {
+    const [context, record] = [this.#context, this.#record];
+    if (record.step !== 'preparing') return false;
+    const evidence = await readResumedEvidence(context, record, this.#peers.http, this.#halt);
+    const objection = findContradiction(evidence);
+    if (objection === undefined) return false;
+    context.logger.warn({ reason: objection.reason }, 'dropping an outdated adoption');
+    await context.config.dataDir.standbySaved.remove();
+    await this.finish();
+    return true;
   }
 
   #stepsFor(record: AdoptionRecord): Steps['reversibleSteps'] {

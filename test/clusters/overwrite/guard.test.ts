@@ -30,6 +30,14 @@ function failback(
   return { kind: 'failback', pair, wasLed };
 }
 
+function adoption(source: Partial<ClusterView>, destination: Partial<ClusterView>): Evidence {
+  const pair = {
+    source: { ...unseen(OLD), ...source },
+    destination: { ...unseen(PROMOTED), ...destination },
+  };
+  return { kind: 'adoption', pair };
+}
+
 function seeding(revision: number): Evidence {
   return { kind: 'seeding', revision, sourceRevision: 10, saved: { from: 100, to: 120 } };
 }
@@ -43,17 +51,31 @@ const ALLOWED: Record<string, Evidence> = {
   'a failback after the latest promotion': failback(naming(OLD, 1), naming(PROMOTED, 2)),
   "a failback after an earlier release's promotion": failback({}, {}),
   'the resync of a standby': { kind: 'resync', isFollowing: true, isPrimary: false },
+  'the adoption of a new cluster': adoption({}, {}),
+  'the adoption of a former primary': adoption(naming(OLD, 3), naming(PROMOTED, 2)),
+  'the adoption of a mirror that was once promoted': adoption(
+    {},
+    { ...naming(PROMOTED, 2), follows: [{ source: OLD, state: 'following' }] },
+  ),
+  'an adoption that resumes behind its fence': { kind: 'resumed-adoption', isFenced: true },
   'seeding a standby that has nothing newer': seeding(10),
   'seeding over saved data': seeding(120),
 };
 
 const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
   unproven: {
+    'the adoption of the primary': adoption(naming(OLD, 1), naming(PROMOTED, 2)),
+    'the adoption of a primary that has lost its data': adoption(naming(PROMOTED, 2), {}),
+    'an adoption that resumes at a silent cluster': {
+      kind: 'resumed-adoption',
+      isFenced: undefined,
+    },
     'an undo without any evidence': undo({}),
     'a failback to a cluster that has been led since': failback({}, naming(PROMOTED, 2), true),
     'a resync without a checkpoint': { kind: 'resync', isFollowing: false, isPrimary: false },
   },
   outdated: {
+    'an adoption that resumes without its fence': { kind: 'resumed-adoption', isFenced: false },
     'an undo after another seeding': undo({ trace: 'erased' }),
     'an undo that another instance has completed': undo({ trace: 'erased', heldBy: 'this-undo' }),
     "an undo behind another's fence": undo({ trace: 'present', heldBy: 'another' }),

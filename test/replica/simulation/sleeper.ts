@@ -47,11 +47,16 @@ export async function sleepThroughOperations(
   const key = await writeAt(stage, primary);
 
   setAbsent(other, true);
+  const learners = learnersIn(world.clusters);
   invariants.allowsRefusals = true;
   invariants.sleeper = sleeper;
   setAbsent(sleeper, false);
   await world.sleep(ALONE_MS);
   const { status } = sleeper;
+  if (last === 'failover' || status?.outdated !== undefined) {
+    const isKnown = (id: bigint): boolean => learners.includes(id);
+    assert(learnersIn(world.clusters).every(isKnown), `${sleeper.name} has added a learner`);
+  }
   const commands = suggestedCommands(status);
   if (commands.length > 0) await operator.obey(sleeper, dice.pick(commands));
   // The guard must also hold against an operator who does not ask `status`.
@@ -94,6 +99,14 @@ async function writeAt({ world }: Stage, cluster: Cluster): Promise<string> {
   const key = world.write(world.dice.pick(cluster.members));
   assert(await world.until(() => hasKey(cluster, key), 5_000), 'the primary accepts no write');
   return key;
+}
+
+function learnersIn(clusters: readonly Cluster[]): bigint[] {
+  return clusters
+    .flatMap(({ members }) => members)
+    .flatMap(({ membership }) => [...membership.members.values()])
+    .filter(({ isLearner }) => isLearner)
+    .map(({ id }) => id);
 }
 
 function hasKey({ members }: Cluster, key: string): boolean {
