@@ -16,7 +16,7 @@ import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
 import { RECOVER } from './recover.ts';
 import { REHEARSALS } from './rehearsal.ts';
-import { SLEEPING_INSTANCE } from './sleeper.ts';
+import { SLEEPING_INSTANCES } from './sleeper.ts';
 
 /**
  * Turns a seed into a life. Each episode is an operation with faults before, during or after it,
@@ -32,7 +32,7 @@ export function generateLife(
   const possibleFaults = isOnSites ? [...FAULTS, ...NETWORK_FAULTS] : FAULTS;
   const conditions = drawConditions(dice, fixed);
   const events = isReplica(conditions) ? [] : MIRROR_EVENTS;
-  const operations = [...OPERATIONS, ...REHEARSALS, SLEEPING_INSTANCE];
+  const operations = [...OPERATIONS, ...REHEARSALS, ...SLEEPING_INSTANCES];
   // A life that favors a few actions combines them in more ways than an even mix would.
   const weighted = [...operations, ...possibleFaults, ...events].map(
     row => [row.weight * dice.pick([1, 1, 4]), row] as const,

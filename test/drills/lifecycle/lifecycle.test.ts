@@ -9,7 +9,7 @@ import { NETWORK_FAULTS } from './network-faults.ts';
 import { OPERATIONS } from './operations.ts';
 import { REHEARSALS } from './rehearsal.ts';
 import { actionOf } from './run.ts';
-import { SLEEPING_INSTANCE } from './sleeper.ts';
+import { SLEEPING_INSTANCES } from './sleeper.ts';
 
 describe.each([
   ['loopback', FAULTS],
@@ -34,7 +34,7 @@ describe.each([
     const events = MIRROR_EVENTS.filter(
       ({ name }) => network === 'loopback' || name !== 'moved-address',
     );
-    const all = [...OPERATIONS, ...REHEARSALS, SLEEPING_INSTANCE, ...faults, ...events].flatMap(
+    const all = [...OPERATIONS, ...REHEARSALS, ...SLEEPING_INSTANCES, ...faults, ...events].flatMap(
       ({ name, phases = [] }) => [undefined, ...phases].map(phase => `${name}@${phase}`),
     );
     expect(all.filter(each => !reached.has(each))).toEqual([]);

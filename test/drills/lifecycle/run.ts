@@ -15,7 +15,7 @@ import { install, startInstances } from './procedures.ts';
 import { RECOVER } from './recover.ts';
 import { REHEARSALS } from './rehearsal.ts';
 import { SitesNetwork } from './sites-network.ts';
-import { SLEEPING_INSTANCE } from './sleeper.ts';
+import { SLEEPING_INSTANCES } from './sleeper.ts';
 import { addTenants } from './tenants.ts';
 import { World, type WorldOptions } from './world.ts';
 
@@ -23,7 +23,7 @@ const ALL_FAULTS = [...FAULTS, ...NETWORK_FAULTS];
 const ACTIONS: readonly Action[] = [
   ...OPERATIONS,
   ...REHEARSALS,
-  SLEEPING_INSTANCE,
+  ...SLEEPING_INSTANCES,
   ...ALL_FAULTS,
   ...MIRROR_EVENTS,
   WAIT,
