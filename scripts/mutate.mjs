@@ -9,7 +9,7 @@
  * `file`; `tests` are the files or folders to run. `--write` saves the results as MUTATIONS.md
  * next to each table. Exits with 1 if a mutation survives.
  */
-import { spawnSync } from 'node:child_process';
+import { execFileSync, spawnSync } from 'node:child_process';
 import {
   cpSync,
   existsSync,
@@ -104,6 +104,9 @@ function withMutation({ what, file, search, replace }, act) {
 
 /** The name of the first failing test, or undefined if all pass. */
 function firstFailure(tests) {
+  // Tests with servers run the compiled program.
+  if (tests.some(name => name.endsWith('.etcd.test.ts')))
+    execFileSync(process.execPath, [join(copy, 'scripts', 'build.mjs')], { stdio: 'pipe' });
   const output = join(copy, 'mutate-result.json');
   rmSync(output, { force: true });
   const vitest = join(ROOT, 'node_modules', 'vitest', 'vitest.mjs');

@@ -57,6 +57,30 @@ describe('the guard in mirror mode', { retry: 0 }, () => {
     });
   });
 
+  test('a failback is not planned against the confirmed primary', async () => {
+    await using mirror = await startPair();
+    const { config } = await promote(mirror, ['promote', '--accept-loss']);
+    const sourceId = await config.dataDir.clusterId();
+    await mirror.command(['promote', `--confirm-primary=${sourceId?.toString(16)}`]);
+    expect(await mirror.command(['failback', '--dry-run'], 3)).toContain('the primary again');
+  });
+
+  test('an old data directory does not seed the primary, even with --on-nonempty=prune', async () => {
+    await using mirror = await startPair();
+    const { source, standby, syncer, command } = mirror;
+    await run(source, 'put shared 1');
+    syncer.start();
+    await syncer.caughtUp();
+    await syncer.kill();
+    await command(['promote', '--accept-loss', '--standby-only']);
+    await run(standby, 'put shared 2');
+    const prune = ['run', '--on-nonempty=prune'];
+    expect(await command(prune, 3)).toContain('DEST_PROMOTED');
+    await run(standby, 'del --prefix __etcd_syncer__/');
+    expect(await command(prune, 3)).toContain('DEST_CHECKPOINT_LOST');
+    expect(await standby.etcdctl(['get', 'shared'])).toBe('shared\n2\n');
+  });
+
   test('a resync refuses a primary that has lost its checkpoint', async () => {
     await using mirror = await startPair();
     const { config } = await promote(mirror, ['promote', '--accept-loss']);
