@@ -65,11 +65,11 @@ async function carryOut(
   flags: FailbackFlags,
   readService: ReadService,
 ): Promise<MirrorFailbackResult> {
-  const { preflight } = sourceOf(loaded.config);
+  const { preflight, verifyHistory } = sourceOf(loaded.config);
   const signal = interruptSignal('the command was interrupted: repeat it to continue the failback');
   const { commonRevision } = flags;
   const service = await readService();
-  const plan = await planFailback(pair, { preflight, commonRevision, signal });
+  const plan = await planFailback(pair, { preflight, verifyHistory, commonRevision, signal });
   signal.throwIfAborted();
   const output = flags.json === true ? process.stderr : process.stdout;
   output.write(runnable(mirrorPlanText(plan, service?.old_source)));

@@ -144,10 +144,13 @@ function numbered(steps: readonly string[]): readonly string[] {
 
 function clusterLines(plan: FailbackCheck | MirrorFailbackPlan): readonly string[] {
   const { old_source: old, promoted, common_revision, revision } = plan;
+  const unknown = plan.rebuilt
+    ? 'none is known, because the old source was restored or rebuilt. All its changes will be saved.'
+    : 'unknown';
   return [
     `Old source: cluster ${old.cluster_id} (${old.client_urls.join(', ')}), at revision ${revision ?? 'unknown'}`,
     `Promoted:   cluster ${promoted.cluster_id} (${promoted.client_urls.join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
-    `Last common revision: ${common_revision ?? 'unknown'}`,
+    `Last common revision: ${common_revision ?? unknown}`,
     ...(revision !== undefined && revision < (common_revision ?? 0)
       ? [
           "Warning: the old source is below that revision, so it has lost data. If it was restored, pass the backup's revision as --common-revision to list its later writes.",

@@ -13,10 +13,11 @@ import { DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
+import { checkOldHistory } from '../../old-source/rebuilt.ts';
 import { saveOldSource } from '../../old-source/save.ts';
 import type { SavedData } from '../../server/status/fields/switchover-status.ts';
 import { learnerRecordKey } from '../ha/leader-key.ts';
-import type { SourcePreflight } from '../source/source.ts';
+import type { Source, SourcePreflight } from '../source/source.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
 import { replacedKey } from './abort.ts';
 import { authWarnings, hasServedOtherPairs } from './auth-plan.ts';
@@ -34,6 +35,7 @@ import {
 
 export interface FailbackOptions {
   readonly preflight: SourcePreflight;
+  readonly verifyHistory: Source['verifyHistory'];
   /** Overrides the revision in the promotion record. */
   readonly commonRevision: number | undefined;
   readonly signal: AbortSignal;
@@ -47,6 +49,7 @@ export interface MirrorFailbackPlan {
   readonly promoted_revision: number;
   readonly promoted_at: string | undefined;
   readonly common_revision: number | undefined;
+  readonly rebuilt?: boolean;
   /** True if an earlier failback has left nothing to save or change. */
   readonly already_prepared: boolean;
   readonly stale_learners: readonly string[];
@@ -79,11 +82,17 @@ export async function planFailback(
     // After an earlier failback, the reverse direction may already occupy the learner slot.
     ...(reversal ? [] : await checkNewSource(pair, options.preflight, options.signal)),
   ];
+  const record = checkpointBetween(pair.old, pair.promoted);
+  const history = await checkOldHistory(async () => {
+    if (record) await options.verifyHistory(pair.forward, record, options.signal);
+  });
   return {
     ...plan,
+    ...(history.isRebuilt && { rebuilt: true, common_revision: options.commonRevision }),
     stale_learners: stale.map(id => id.toString(16)),
     blockers: findings.filter(({ state }) => state === 'error').map(describeFinding),
     warnings: [
+      ...history.warnings,
       ...checkpointWarnings(pair),
       ...(await authWarnings(pair)),
       ...others.map(

@@ -37,6 +37,7 @@ export class FailbackRequests implements FailbackApi {
       old_source: describeNextStandby(plan),
       promoted: describeCluster(plan.standby),
       ...(found.commonRevision !== undefined && { common_revision: found.commonRevision }),
+      ...(found.isRebuilt && { rebuilt: true }),
       ...(found.revision !== undefined && { revision: found.revision }),
       ...(found.promotedRevision !== undefined && { promoted_revision: found.promotedRevision }),
       blockers,
@@ -50,14 +51,13 @@ export class FailbackRequests implements FailbackApi {
     await this.#controller.begin(
       'failback',
       planner,
-      async ({ plan, blockers, commonRevision }) => {
+      async ({ plan, blockers, commonRevision = 0 }) => {
         const { clusterId } = plan.source;
         if (clusterId !== overwrite)
           throw failbackRefused(
             `the old source is cluster ${formatId(clusterId)}, not ${formatId(overwrite)}`,
           );
-        if (blockers.length > 0 || commonRevision === undefined)
-          throw failbackRefused(blockers.join('; '));
+        if (blockers.length > 0) throw failbackRefused(blockers.join('; '));
         const failback = { plan, commonRevision, startedMs: Date.now(), step: 'adopting' } as const;
         await store.write({ ...store.record, failback });
         operations.runFailback();

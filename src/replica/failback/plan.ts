@@ -5,7 +5,9 @@ import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { advertiseUrls, standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import { findCluster } from '../../learner/membership/learner-member.ts';
+import { requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { newMemberId, ownMember } from '../../learner/membership/source-members.ts';
+import { checkOldHistory } from '../../old-source/rebuilt.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import type { PeerServer } from '../../transport/server.ts';
@@ -43,8 +45,9 @@ import { nextLearnerProblem } from './next-learner.ts';
 
 export interface CheckedFailback {
   readonly plan: SwitchoverPlan;
-  /** undefined if the promotion did not store it, and the operator has not given it. */
+  /** undefined if the promotion did not store it or the old source was rebuilt, unless it is given. */
   readonly commonRevision: number | undefined;
+  readonly isRebuilt: boolean;
   /** The old source's current revision; undefined if it could not be read. */
   readonly revision: number | undefined;
   /** Likewise for the promoted cluster. */
@@ -120,13 +123,9 @@ export async function planFailback(
     newVirtualMembers(config, instances, recorded.standby, source.real),
     leftovers,
   );
+  const { learner } = (await readRecordSummary(dataDir.standby)) ?? {};
   const draft = {
-    source: plannedCluster(
-      config,
-      source,
-      virtual,
-      (await readRecordSummary(dataDir.standby))?.learner,
-    ),
+    source: plannedCluster(config, source, virtual, learner),
     standby: plannedCluster(config, standby, formerVirtualMembers(config, facts.virtualUrls)),
     termLimit: interrupted?.termLimit ?? 0,
   };
@@ -178,10 +177,16 @@ export async function planFailback(
       }),
     );
   }
+  const { isRebuilt, warnings } = await checkOldHistory(async () => {
+    // A cluster that still has a switchover's virtual members was not rebuilt, and may have no leader.
+    if (leftovers.length === 0) await requireKnownLearner(context, learner || undefined, signal);
+  });
   return {
     ...found,
     plan: { ...draft, termLimit: Math.max(draft.termLimit, termLimitAfter(term)) },
-    commonRevision,
+    commonRevision: isRebuilt ? givenRevision : commonRevision,
+    isRebuilt,
+    warnings: [...warnings, ...found.warnings],
     blockers: problems.filter(problem => typeof problem === 'string'),
   };
 }

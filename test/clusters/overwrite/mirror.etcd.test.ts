@@ -50,8 +50,13 @@ describe('the guard in mirror mode', { retry: 0 }, () => {
     await using mirror = await startPair();
     const context = await promote(mirror, ['promote', '--accept-loss']);
     await withPair(context, async pair => {
-      const { preflight } = sourceOf(context.config);
-      const plan = await planFailback(pair, { preflight, commonRevision: undefined, signal });
+      const { preflight, verifyHistory } = sourceOf(context.config);
+      const plan = await planFailback(pair, {
+        preflight,
+        verifyHistory,
+        commonRevision: undefined,
+        signal,
+      });
       await mirror.command([...UNDO, `--cluster-id=${plan.promoted.cluster_id}`]);
       await expect(prepareOldSource(pair, plan, signal)).rejects.toThrow('the primary again');
     });

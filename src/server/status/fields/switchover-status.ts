@@ -117,6 +117,8 @@ export interface FailbackCheck {
   readonly promoted: CheckedCluster;
   /** As in `SavedData`; absent if unknown. */
   readonly common_revision?: number;
+  /** True if the old source was restored or rebuilt. Only the operator can then give a common revision. */
+  readonly rebuilt?: boolean;
   readonly revision?: number;
   /** The promoted cluster's current revision; absent if unknown. */
   readonly promoted_revision?: number;
