@@ -3,6 +3,7 @@ import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts'
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
+import { KUBERNETES_PREFIX } from '../clusters/kubernetes.ts';
 import type { Context } from '../config/context.ts';
 import type { Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
@@ -15,7 +16,6 @@ import { hasKeysUnder } from '../etcd/client/prefix.ts';
 import { maxRequestBytes, maxTxnOps } from '../etcd/client/request-limits.ts';
 import { detectManager } from '../learner/membership/learner-promoted.ts';
 import { listMembers } from '../learner/membership/source-members.ts';
-import { KUBERNETES_PREFIX } from '../mirror/audit/key-survey.ts';
 import { checkDestinationContents } from '../mirror/preflight/destination.ts';
 import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';

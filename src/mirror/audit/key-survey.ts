@@ -6,21 +6,15 @@ import {
 } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { isKubernetesObject, KUBERNETES_PREFIX } from '../../clusters/kubernetes.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { Status } from '../../server/status/status.ts';
 import { unmatchedPrefixes } from '../source/unmatched-prefixes.ts';
 
-export const KUBERNETES_PREFIX = '/registry/' as ByteString;
-/** Begins each object that an API server stores, whatever its --etcd-prefix. */
-const KUBERNETES_MAGIC = 'k8s\0';
 /** How many excluded keys are passed in search of a replicated one. */
 const MAX_SKIPPED = 1_000;
 
 type Keys = Pick<StateReader, 'scanKeys'>;
-
-export function isKubernetesObject(value: Uint8Array): boolean {
-  return Buffer.from(value.subarray(0, KUBERNETES_MAGIC.length)).toString() === KUBERNETES_MAGIC;
-}
 
 /** Says what kind of keys the pair replicates, from the first key under each prefix. */
 export class KeySurvey {

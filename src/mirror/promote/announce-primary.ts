@@ -1,24 +1,21 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
-import { EMPTY_BYTES, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { hasKubernetesKeys } from '../../clusters/kubernetes.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { describeClosed, nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { keysUnder } from '../../etcd/client/prefix.ts';
 import type {
   PromotionFacts,
   PromotionIssue,
   PromotionRequest,
 } from '../../server/promotion/types.ts';
-import { isKubernetesObject, KUBERNETES_PREFIX } from '../audit/key-survey.ts';
 import { revisionWarnings } from './revisions.ts';
 
 type Host = Pick<Context, 'config' | 'logger'>;
@@ -74,16 +71,4 @@ async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<P
     const epoch = nextEpoch(atMs, stored?.epoch, checkpoint.history, highest);
     return { ...roles, epoch, cause: 'promotion', isOpen: !isUnsafe, promotedMs: atMs };
   });
-}
-
-async function hasKubernetesKeys(client: EtcdClient, filter: KeyFilter): Promise<boolean> {
-  const registry = filter.map(KUBERNETES_PREFIX);
-  for (const prefix of new Set([...(registry ? [registry] : []), ...filter.destinationPrefixes])) {
-    const first = (await unlessDenied(client.range({ ...keysUnder(prefix), limit: 1 })))?.kvs[0];
-    if (first === undefined) continue;
-    const key = filter.unmap(toByteString(first.key ?? EMPTY_BYTES));
-    if (key.startsWith(KUBERNETES_PREFIX) || isKubernetesObject(first.value ?? EMPTY_BYTES))
-      return true;
-  }
-  return false;
 }

@@ -6,7 +6,12 @@ import { requestId } from '../../learner/membership/request-id.ts';
 import { txnAsRoot } from '../core/skip-revisions.ts';
 import { readPromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
 import type { ReplicaSession } from '../session/session.ts';
-import { encodePrimaryTxn, nextStandbyEpoch, warnIfClosed } from './primary-entry.ts';
+import {
+  detectKubernetes,
+  encodePrimaryTxn,
+  nextStandbyEpoch,
+  warnIfClosed,
+} from './primary-entry.ts';
 
 /** The primary record that a session writes when it promotes its standby. No method rejects. */
 export class Announcement {
@@ -14,6 +19,9 @@ export class Announcement {
   readonly #session: ReplicaSession;
   #highestEpoch = 0;
   #isMarked = false;
+  #isKubernetes = false;
+  /** Only a promotion that may mislead its clients waits for it. */
+  #detecting: Promise<void> | undefined;
 
   constructor(context: Context, session: ReplicaSession) {
     this.#context = context;
@@ -22,6 +30,7 @@ export class Announcement {
 
   /** Learns the current epoch from the standby. Call it before clients have to wait. */
   async prepare(): Promise<void> {
+    this.#detecting = this.#detect();
     this.#raise(await nextStandbyEpoch(this.#context, this.#session.clientPorts, this.#roles));
   }
 
@@ -41,13 +50,19 @@ export class Announcement {
       logger.warn({ reason: errorText(error) }, 'could not read how the promotion began');
       this.#isMarked = true;
     }
+    if (this.#mayMislead) await (this.#detecting ?? this.#detect());
   }
 
   /** Returns the raft entry. */
   encode(cause: PrimaryRecord['cause']): Uint8Array {
     const record = { ...this.#roles, epoch: nextEpoch(Date.now(), this.#highestEpoch), cause };
     const mayMislead = cause !== 'switchover' && this.#mayMislead;
-    const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, mayMislead);
+    const txn = encodePrimaryTxn(
+      this.#context.config.checkpointPrefix,
+      record,
+      mayMislead,
+      this.#isKubernetes,
+    );
     return txnAsRoot(txn, requestId(this.#session.cluster.virtual[0].id));
   }
 
@@ -63,6 +78,10 @@ export class Announcement {
 
   get #mayMislead(): boolean {
     return this.#isMarked || this.#session.watchReset.failure !== undefined;
+  }
+
+  async #detect(): Promise<void> {
+    this.#isKubernetes = await detectKubernetes(this.#context, this.#session.clientPorts);
   }
 
   #raise(epoch: number): void {

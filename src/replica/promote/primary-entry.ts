@@ -1,5 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
-import { toByteString } from '../../base/model/bytes.ts';
+import { toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../../clusters/kubernetes.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import {
   describeClosed,
@@ -11,6 +12,7 @@ import {
 } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { FAILURE, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
@@ -24,25 +26,50 @@ import type { ClientPortsOptions } from '../peer/client-ports.ts';
  */
 
 const READ_TIMEOUT_MS = 1_000;
+/** For a standby that cannot be read. To compare a whole prefix, etcd would load all its values. */
+const KUBERNETES_KEYS = [
+  toByteString(KUBERNETES_KEY),
+  utf8ToByteString(`${KUBERNETES_PREFIX}namespaces/default`),
+];
 
 /**
  * Encodes the transaction that stores a promotion's record.
  *
  * @param mayMislead true if clients may keep revisions or watches of the source. The members then
  *   close the record if they hold Kubernetes' data.
+ * @param isKubernetes true if that is known already
  */
 export function encodePrimaryTxn(
   checkpointPrefix: string,
   record: Omit<PrimaryRecord, 'isOpen'>,
   mayMislead: boolean,
+  isKubernetes: boolean,
 ): Uint8Array {
   const key = primaryKey(checkpointPrefix, record);
   const txn = new Writer();
-  if (mayMislead) writeVersionCompare(txn, toByteString(KUBERNETES_KEY), 0);
-  writePutOp(txn, key, encodePrimaryRecord({ ...record, isOpen: true }), 0n);
+  if (mayMislead) for (const each of KUBERNETES_KEYS) writeVersionCompare(txn, each, 0);
+  const isOpen = !(mayMislead && isKubernetes);
+  writePutOp(txn, key, encodePrimaryRecord({ ...record, isOpen }), 0n);
   if (mayMislead)
     writePutOp(txn, key, encodePrimaryRecord({ ...record, isOpen: false }), 0n, FAILURE);
   return txn.finish();
+}
+
+/** Returns false if the standby does not show its keys in time. Needs no leader, and never rejects. */
+export async function detectKubernetes(
+  context: Context,
+  options: ClientPortsOptions,
+): Promise<boolean> {
+  const read = (client: EtcdClient): Promise<boolean> => {
+    client.requiresLeader = false;
+    return hasKubernetesKeys(client, keyFilterOf(context.config), { serializable: true });
+  };
+  try {
+    return await readAtAnyMember(context, options, read, AbortSignal.timeout(READ_TIMEOUT_MS));
+  } catch (error) {
+    context.logger.info({ reason: errorText(error) }, "could not search for Kubernetes' keys");
+    return false;
+  }
 }
 
 /** Returns an epoch above that of the standby's record, if it can be read. Needs no leader, and never rejects. */

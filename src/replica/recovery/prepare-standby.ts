@@ -23,7 +23,7 @@ import {
   txnAsRoot,
 } from '../core/skip-revisions.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
-import { encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
+import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { readRevisionAfter } from '../promote/standby-revision.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
 import { WatchReset } from '../seeding/watch-reset.ts';
@@ -90,10 +90,16 @@ export class StandbyPreparation {
       );
     const roles = { primary: ports.clusterId, standby: this.#source };
     const epoch = nextStandbyEpoch(this.#context, this.#options.clientPorts, roles);
+    const detecting = detectKubernetes(this.#context, this.#options.clientPorts);
     await this.#skipRevisions(revision);
     await this.#resetWatches(mark?.step === 'resetting');
     const record = { ...roles, epoch: await epoch, cause: 'promotion' } as const;
-    const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, this.mayMislead);
+    const txn = encodePrimaryTxn(
+      this.#context.config.checkpointPrefix,
+      record,
+      this.mayMislead,
+      this.mayMislead && (await detecting),
+    );
     return await leader.commit([txnAsRoot(txn, this.#requestId()), this.#encodeMark('releasing')]);
   }
 

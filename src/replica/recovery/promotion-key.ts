@@ -5,7 +5,7 @@ import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
-import { encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
+import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { readRecordedClusters, readRecordSummary, writeRecord } from '../records/leader-record.ts';
 import { storePromotionFacts } from '../records/promotion-facts.ts';
 import {
@@ -85,10 +85,15 @@ export async function promoteRehearsalKey(
   const key = promotionKeyOf(context.config);
   const value = Buffer.from(encodePromotionKey({ ...record, isRehearsal: false }));
   const roles = { primary: record.standby, standby: record.source };
-  const epoch = await nextStandbyEpoch(context, options, roles);
+  const [epoch, isKubernetes] = await Promise.all([
+    nextStandbyEpoch(context, options, roles),
+    detectKubernetes(context, options),
+  ]);
   const primary = { ...roles, epoch, cause: 'promotion' } as const;
   await tryEachPort((await ports.find()).flat(), async client => {
-    await client.txn(encodePrimaryTxn(context.config.checkpointPrefix, primary, true));
+    await client.txn(
+      encodePrimaryTxn(context.config.checkpointPrefix, primary, true, isKubernetes),
+    );
     await client.put({ key, value });
   });
 }
