@@ -1,4 +1,5 @@
 import {
+  type Claim,
   decidePrimary,
   otherSide,
   type PairSide,
@@ -59,11 +60,18 @@ export function planRepair(pair: PairView, service: ServiceFacts): Repair | unde
   return { at: named, record: { ...record, epoch: found.epoch + 1, isAtStandby: true } };
 }
 
+/** True if both clusters have only older records than one that was read before. */
+export function hasLost(pair: PairView, remembered: Claim): boolean {
+  // Among equal epochs, a stored record wins.
+  return decidePrimary(pair, remembered).record === remembered.record;
+}
+
 /** Returns why the record does not lead clients to the primary, and what to do. */
 export function findProblem(
   pair: PairView,
   decision: PrimaryDecision,
   { primary }: ServiceFacts,
+  isLost = false,
 ): string | undefined {
   const { conflict, record } = decision;
   const id = pair[primary].clusterId?.toString(16);
@@ -73,6 +81,8 @@ export function findProblem(
       : `: if cluster ${id} is the primary, run \`etcd-syncer promote --confirm-primary=${id}\``;
   if (conflict !== undefined) return `${conflict}${remedy}`;
   if (record === undefined) return undefined;
+  if (isLost)
+    return `the primary record of epoch ${record.epoch} was deleted, or lost in a restore${remedy}`;
   if (!record.isOpen) return describeClosed(record.primary);
   // A cluster that has just become a standby has a newer record than the service's status.
   if (primary === decision.primary || standbyState(pair, primary)) return undefined;

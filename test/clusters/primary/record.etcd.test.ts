@@ -71,6 +71,31 @@ longTest("a login that reads only the prefix recognizes a replica's standby", as
   });
 });
 
+longTest(
+  'status keeps a record that was lost, and says why a missing one cannot be written',
+  async () => {
+    await using pair = await replicating('--mode=replica');
+    const { standby, syncer, command } = pair;
+    const untilProblem = (text: string) =>
+      syncer.until(({ primary_record }) => primary_record?.problem?.includes(text) === true);
+    await command(FAILOVER);
+    await syncer.until(({ primary_record }) => primary_record?.cause === 'promotion');
+    await run(standby, `del ${RECORDS}`);
+    await untilProblem('lost in a restore');
+    const { primary_record: kept } = await syncer.status();
+    expect(kept?.cause).toBe('promotion');
+    await runSuggestion(kept?.problem ?? '');
+    await syncer.until(({ primary_record }) => primary_record?.problem === undefined);
+
+    await syncer.kill();
+    await run(standby, `del ${RECORDS}`);
+    await standby.members[0]?.stop();
+    standby.members[0]?.start(['--quota-backend-bytes=1']);
+    syncer.start();
+    await untilProblem('could not write the missing primary record');
+  },
+);
+
 describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', flag => {
   const isReplica = flag === '--mode=replica';
   const mainTest = flag === '--source=watch' ? longTest : test;
@@ -139,7 +164,7 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
     longTest(
       `an unsafe failover ${extra} of Kubernetes stays closed until it is confirmed`,
       async () => {
-        const writes = Array.from({ length: 20 }, () => 'put compact_rev_key 1');
+        const writes = Array.from({ length: 20 }, () => 'put a 1');
         await using pair = await replicating(flag, 'put /registry/pods/a 1', ...writes);
         const { source, standby, syncer, command } = pair;
         await source.members[0]?.stop('SIGKILL');

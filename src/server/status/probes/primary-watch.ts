@@ -2,16 +2,23 @@ import { errorText } from '../../../base/errors/errors.ts';
 import { createLogger } from '../../../base/logger.ts';
 import { startRepeating } from '../../../base/util/pause.ts';
 import {
+  type Claim,
   type ClusterView,
   decidePrimary,
   type PairSide,
   type PairView,
+  type PrimaryDecision,
   unseen,
   withoutSwitchedSource,
 } from '../../../clusters/primary/decide.ts';
 import { raiseHighestEpoch } from '../../../clusters/primary/highest-epoch.ts';
 import { type OpenDestination, PairAccess } from '../../../clusters/primary/pair-access.ts';
-import { findProblem, planRepair, type ServiceFacts } from '../../../clusters/primary/review.ts';
+import {
+  findProblem,
+  hasLost,
+  planRepair,
+  type ServiceFacts,
+} from '../../../clusters/primary/review.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
 import type { PrimaryStatus } from '../fields/primary-status.ts';
@@ -30,7 +37,9 @@ interface Service {
 export class PrimaryWatch {
   readonly #context: Context;
   readonly #service: Service;
-  /** Nothing that was read in one stage is used in the next. */
+  /** The last winner. Its side has a meaning only in the direction in which it was read. */
+  #remembered: (Claim & { readonly reversals: number }) | undefined;
+  /** Nothing else that was read in one stage is used in the next. */
   #stage: string | undefined;
   #access: PairAccess | undefined;
   #status: PrimaryStatus | undefined;
@@ -75,12 +84,26 @@ export class PrimaryWatch {
     };
     const pair = withoutSwitchedSource(await this.#read(this.#access, known, facts, signal));
     if (stageOf(this.#service.status()) !== this.#stage) return;
-    const repair = planRepair(pair, { ...facts, clusterIds });
+    if (this.#remembered?.reversals !== facts.reversals) this.#remembered = undefined;
+    const before = this.#remembered;
+    const decision = decidePrimary(pair, before);
+    const { primary, record } = decision;
+    if (primary && record) this.#remembered = { primary, record, reversals: facts.reversals };
+    const wasRead = before !== undefined && pair[before.primary] !== known[before.primary];
+    const isLost = wasRead && hasLost(pair, before);
+    // A cluster that has lost the record may have lost data too, so the operator has to confirm it.
+    const repair = isLost ? undefined : planRepair(pair, { ...facts, clusterIds });
     if (repair !== undefined) {
-      const { epoch } = await this.#access.write(repair.at, repair.record, signal);
-      return this.#context.logger.info({ epoch }, 'wrote the missing primary record');
+      try {
+        const { epoch } = await this.#access.write(repair.at, repair.record, signal);
+        return this.#context.logger.info({ epoch }, 'wrote the missing primary record');
+      } catch (error) {
+        signal.throwIfAborted();
+        const problem = `could not write the missing primary record: ${errorText(error)}`;
+        return this.#publish(decision, problem);
+      }
     }
-    this.#publish(pair, facts);
+    this.#publish(decision, findProblem(pair, decision, facts, isLost));
     await raiseHighestEpoch(this.#context, this.#status?.epoch ?? 0);
   }
 
@@ -117,10 +140,8 @@ export class PrimaryWatch {
     return { ...pair, source: (await readSource().catch(this.#logFailure)) ?? known.source };
   }
 
-  #publish(pair: PairView, facts: ServiceFacts): void {
-    const decision = decidePrimary(pair);
+  #publish(decision: PrimaryDecision, problem: string | undefined): void {
     const { record, conflict, isOpen: open } = decision;
-    const problem = findProblem(pair, decision, facts);
     if (problem !== undefined && problem !== this.#status?.problem)
       this.#context.logger.warn(problem);
     const named = record && {
