@@ -93,6 +93,7 @@ export class Cluster {
       get endpoints() {
         return currentEndpoints();
       },
+      formerClusterId: this.#identities.storedAt(this.endpoints),
       initialEndpoint: this.#identity.detour,
       selector: this.#selector(tls, { clusterId, expectsCheckpoint: expectsCheckpoint === true }),
       side: this.#role,

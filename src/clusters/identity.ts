@@ -102,6 +102,11 @@ export class Identities {
     return storedIdOf(endpoints, this.#stored);
   }
 
+  /** Unlike an identity's ID, it does not follow a cluster that has taken every endpoint. */
+  storedAt(endpoints: readonly string[]): bigint | undefined {
+    return storedIdOf(endpoints, this.#stored);
+  }
+
   /** Takes effect in this process even if it throws DATA_DIR. */
   async store(side: Side, endpoints: readonly string[], clusterId: bigint): Promise<void> {
     const cluster = { cluster_id: clusterId.toString(16), endpoints };

@@ -13,7 +13,7 @@ import {
 import { Poll } from '../server/status/probes/poll.ts';
 import { requireRoomForRecords } from '../storage/data-dir/write-check.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
-import { findAlarm, isCompleteCopy, readStandby } from './promote/standby-facts.ts';
+import { assessCopy, findAlarm, readStandby, sampleCopy } from './promote/standby-facts.ts';
 import { findFailoverBlocker } from './promote/verdict.ts';
 
 const POLL_MS = 3_000;
@@ -38,7 +38,7 @@ export class FailoverOutlook {
     this.#context = context;
     this.#host = host;
     this.#poll = new Poll({
-      subject: host.idleRole,
+      subject: () => host.idleRole() ?? (this.#writing?.isBlocked ? 'blocked' : undefined),
       read: () => this.#inspect(),
       release: () => {
         this.#client?.close();
@@ -49,17 +49,36 @@ export class FailoverOutlook {
   }
 
   get status(): FailoverStatus {
-    const pipeline = this.#host.pipeline();
-    if (pipeline?.isWriting) return answerWhileWriting(pipeline);
-    const { value, error } = this.#poll.result ?? {};
-    if (error !== undefined) return blockedBy(error);
-    if (value === undefined) return undecided('the standby has not been checked yet');
-    const refusal = value.answer === 'yes' ? this.#host.refusal() : undefined;
-    return refusal === undefined ? value : blockedBy(refusal);
+    const found = this.#answer;
+    const refusal = found.answer === 'yes' ? this.#host.refusal() : undefined;
+    return refusal === undefined ? found : blockedBy(refusal);
   }
 
   start(): AsyncDisposable {
     return this.#poll.start();
+  }
+
+  get #writing(): Pipeline | undefined {
+    const pipeline = this.#host.pipeline();
+    return pipeline?.isWriting ? pipeline : undefined;
+  }
+
+  get #answer(): FailoverStatus {
+    const pipeline = this.#writing;
+    const checkpoint = pipeline?.destination.writer.checkpoint;
+    // Each write proves the checkpoint, the quorum and the absence of alarms, so nothing is read.
+    if (checkpoint && !pipeline.isBlocked) {
+      const blocker = findFailoverBlocker(assessCopy(checkpoint, sampleCopy(pipeline)));
+      return blocker && pipeline.phase === 'replicating' && pipeline.confirmed > 0
+        ? undecided('a large transaction is only partly applied, which normally takes a moment')
+        : answerTo(blocker);
+    }
+    const { value, error } = this.#poll.result ?? {};
+    if (error !== undefined) return blockedBy(error);
+    // A failover would wait for the write that is failing.
+    if (pipeline && value?.answer !== 'no')
+      return blockedBy({ message: 'the standby is not accepting writes' });
+    return value ?? undecided('the standby has not been checked yet');
   }
 
   async #inspect(): Promise<FailoverStatus> {
@@ -72,8 +91,7 @@ export class FailoverOutlook {
     const alarm = await findAlarm(client, config.checkpointPrefix);
     if (alarm !== undefined) return answerTo(alarm);
     const checkpoint = await readStandby(client, keyFilterOf(config), sourceId);
-    const isConsistent = isCompleteCopy(checkpoint, checkpoint.index);
-    const blocker = findFailoverBlocker({ isConsistent });
+    const blocker = findFailoverBlocker(assessCopy(checkpoint));
     const committed = this.#host.pipeline()?.committed ?? Number.POSITIVE_INFINITY;
     if (blocker !== undefined || committed <= checkpoint.index) return answerTo(blocker);
     // The promotion's records go to the standby, so only a backlog needs the disk.
@@ -82,20 +100,6 @@ export class FailoverOutlook {
       error => undecided(`applying a backlog may need disk space, but ${errorText(error)}`),
     );
   }
-}
-
-/** Each write proves the checkpoint and the standby's quorum, however few members are reachable. */
-function answerWhileWriting({
-  isBlocked,
-  destination,
-  confirmed,
-  phase,
-}: Pipeline): FailoverStatus {
-  const { consistent } = destination.writer;
-  if (isBlocked) return blockedBy({ message: 'the standby is not accepting writes' });
-  if (!consistent && phase === 'replicating')
-    return undecided('a large transaction is only partly applied, which normally takes a moment');
-  return answerTo(findFailoverBlocker({ isConsistent: consistent && confirmed > 0 }));
 }
 
 function answerTo(blocker: PromotionIssue | undefined): FailoverStatus {

@@ -31,8 +31,10 @@ export async function verifyService(
     given.has('dataDir') && !given.has('httpListen') && config.httpUrl === undefined;
   if (isChosenByDataDir) await requireSameSource(config, url, status);
   // The process behind the socket has stored these options. A port may be another pair's by now.
-  if (!(usesStoredOptions(config) && usesSocket))
-    await requireSameDestination(context, url, status);
+  if (usesSocket && usesStoredOptions(config)) return;
+  // That process looks for its standby at these endpoints, and says so if another cluster is there.
+  if (usesSocket && (await knownStandbyId(config)) !== undefined) return;
+  await requireSameDestination(context, url, status);
 }
 
 /**
@@ -71,7 +73,7 @@ async function requireSameDestination(
   const expected = answering[0] ?? stored;
   const isOtherPair = stored !== undefined && answering.includes(stored);
   if (expected === undefined || (answering.some(isServed) && !isOtherPair)) return;
-  const actual = `replicates cluster ${status.source.cluster_id} to cluster ${cluster_id} (${endpoint})`;
+  const actual = `replicates cluster ${status.source.cluster_id} to cluster ${cluster_id}${endpoint ? ` (${endpoint})` : ''}`;
   const text = `the etcd-syncer at ${url} ${actual}, but --dest-endpoints is cluster ${(isOtherPair ? stored : expected).toString(16)}`;
   const action =
     'select the right etcd-syncer with --http-url, or pass an empty --dest-endpoints= to skip this check';
@@ -93,11 +95,17 @@ function mayBeDestination(
 
 /** Returns undefined for a user who cannot read the data directory. */
 async function storedDestinationId(config: Config): Promise<bigint | undefined> {
-  const { standby } = await readKnownClusters(config);
-  if (standby && config.mode === 'replica' && isAtEndpoints(standby, config.destEndpoints))
-    return standby.clusterId;
+  const known = await knownStandbyId(config);
+  if (known !== undefined) return known;
   const stored = await config.dataDir.clusterIds.read().catch(() => undefined);
   return stored && storedIdOf(config.destEndpoints, stored);
+}
+
+/** Returns the cluster that a replica's data directory has last seen at --dest-endpoints. */
+async function knownStandbyId(config: Config): Promise<bigint | undefined> {
+  if (config.mode !== 'replica') return undefined;
+  const { standby } = await readKnownClusters(config);
+  return standby && isAtEndpoints(standby, config.destEndpoints) ? standby.clusterId : undefined;
 }
 
 /** Returns none after a failure, which must not block a promotion. */

@@ -38,6 +38,8 @@ export interface EtcdClientOptions extends TokenOptions {
   readonly initialEndpoint?: string | undefined;
   /** Without it, the client trusts every endpoint. */
   readonly selector?: EndpointSelector | undefined;
+  /** The cluster that replication has last used at these endpoints. Only messages depend on it. */
+  readonly formerClusterId?: bigint | undefined;
   /** Closed with the client. */
   readonly tls: TlsSource | undefined;
   /** True if `tls` belongs to another client, which closes it. */
@@ -113,6 +115,7 @@ export interface StreamListener {
 export class EtcdConnection {
   /** Set it to false to call a member that has no leader. `txn` always requires one. */
   requiresLeader = true;
+  readonly formerClusterId?: bigint | undefined;
   readonly #options: EtcdClientOptions;
   readonly #endpoints: Endpoints;
   readonly #paths: EndpointPaths;
@@ -128,6 +131,7 @@ export class EtcdConnection {
 
   constructor(options: EtcdClientOptions) {
     this.#options = options;
+    this.formerClusterId = options.formerClusterId;
     this.#token = new AuthToken(options, (user, password) => this.#authenticate(user, password));
     this.#endpoints = new Endpoints(options.endpoints, options.tls);
     this.#endpoints.use(options.initialEndpoint ?? this.endpoint);

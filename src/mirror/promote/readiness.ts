@@ -16,7 +16,7 @@ import { mayCompact } from '../writer/may-compact.ts';
 import { findLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { SourceDeadline, type SourceProbe } from './source-deadline.ts';
-import { findAlarm, isCompleteCopy, readStandby } from './standby-facts.ts';
+import { assessCopy, findAlarm, readStandby, sampleCopy } from './standby-facts.ts';
 import { evaluatePromotion } from './verdict.ts';
 
 /** How long the source is observed for client writes. */
@@ -137,10 +137,9 @@ export class PromotionReadiness {
       sourceRate: replication.sourceRate,
       received: replication.received,
       committed: replication.committed,
-      confirmed: Math.max(state.confirmed.index, checkpoint?.index ?? 0),
+      ...sampleCopy(replication),
       revision: Math.max(state.confirmedReader.revision, checkpoint?.revision ?? 0),
       isWriting: checkpoint !== undefined,
-      isConsistent: replication.destination.writer.consistent,
       changedKeys: replication.audits?.changedKeys,
       held: replication.destination.auth?.held ?? [],
       ...change,
@@ -280,13 +279,10 @@ export class PromotionReadiness {
     const { clusterId, retry } = this.#options;
     const read = () => readStandby(client, filter, clusterId);
     const checkpoint = await retry('read the checkpoint', read, signal);
-    const { revision, isConsistent } = this.#facts;
-    const confirmed = Math.max(this.#facts.confirmed, checkpoint.index);
     this.record({
-      confirmed,
+      ...assessCopy(checkpoint, this.#facts),
       isInRehearsal: checkpoint.promoted?.isRehearsal === true,
-      revision: Math.max(revision, checkpoint.revision),
-      isConsistent: isConsistent && isCompleteCopy(checkpoint, confirmed),
+      revision: Math.max(this.#facts.revision, checkpoint.revision),
     });
   }
 

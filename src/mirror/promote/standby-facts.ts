@@ -1,11 +1,13 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import type { PromotionIssue } from '../../server/promotion/types.ts';
+import type { PromotionFacts, PromotionIssue } from '../../server/promotion/types.ts';
 import { requireWritable } from '../guards/destination-health.ts';
 import { neededSeeding } from '../writer/seeding/on-nonempty.ts';
+import type { PromotionPipeline } from './promotion-pipeline.ts';
 
 /* What a promotion, its dry run and /status read from the standby. Nothing here changes it. */
 
@@ -16,8 +18,9 @@ export async function readStandby(
   sourceId: bigint,
 ): Promise<Checkpoint> {
   const key = checkpointKey(filter.checkpointPrefix, sourceId);
-  const { checkpoint } = await readCheckpoint(client, key);
+  const { checkpoint, answeredBy } = await readCheckpoint(client, key);
   if (checkpoint === undefined) {
+    refuseReplacedDestination(client, answeredBy);
     const text = 'the destination has no checkpoint of this source';
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
   }
@@ -25,9 +28,25 @@ export async function readStandby(
   return checkpoint;
 }
 
-/** @param confirmed the last index that the destination has; 0 if it has received nothing yet */
-export function isCompleteCopy({ seeding, partsDone }: Checkpoint, confirmed: number): boolean {
-  return seeding === undefined && partsDone === 0 && confirmed > 0;
+export type CopyFacts = Pick<PromotionFacts, 'confirmed' | 'isConsistent'>;
+
+/** What a pipeline knows about the copy without asking the standby. */
+export function sampleCopy({
+  storage,
+  destination: { writer },
+}: Pick<PromotionPipeline, 'storage' | 'destination'>): CopyFacts {
+  const confirmed = Math.max(storage.state.confirmed.index, writer.checkpoint?.index ?? 0);
+  return { confirmed, isConsistent: writer.consistent };
+}
+
+/** Decides whether the standby matches one revision of the source. */
+export function assessCopy(
+  { index, seeding, partsDone }: Checkpoint,
+  sampled?: CopyFacts,
+): CopyFacts {
+  const confirmed = Math.max(sampled?.confirmed ?? 0, index);
+  const isComplete = seeding === undefined && partsDone === 0 && confirmed > 0;
+  return { confirmed, isConsistent: isComplete && sampled?.isConsistent !== false };
 }
 
 /** Rejects if the destination is down. */

@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
+import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
 import {
   type ClusterCheckpoints,
   isActive,
@@ -47,7 +48,7 @@ export async function planUndo(
 ): Promise<MirrorUndo | undefined> {
   const { config } = context;
   const destination = await readClusterCheckpoints(client, context.config.checkpointPrefix);
-  const checkpoint = await findOwn(context, destination);
+  const checkpoint = await findOwn(context, client, destination);
   if (checkpoint === undefined) return undefined;
   const standby = { context, client, checkpoint, signal };
   const { isRehearsal = false, atMs } = checkpoint.promoted;
@@ -99,7 +100,8 @@ export async function planUndo(
 
 async function findOwn(
   { config }: Context,
-  { checkpoints }: ClusterCheckpoints,
+  client: EtcdClient,
+  { clusterId, checkpoints }: ClusterCheckpoints,
 ): Promise<PromotedCheckpoint | undefined> {
   const [sourceId, filter] = [await config.dataDir.clusterId(), filterHash(keyFilterOf(config))];
   const [own, another] = checkpoints.filter(
@@ -107,6 +109,7 @@ async function findOwn(
   );
   if (own !== undefined && another === undefined)
     return own.promoted === undefined ? undefined : (own as PromotedCheckpoint);
+  if (own === undefined) refuseReplacedDestination(client, clusterId);
   const text = `the destination has ${own ? 'several checkpoints' : 'no readable checkpoint'} for these options: pass the --config and --data-dir of \`run\`, and finish any \`promote --standby-only\``;
   throw new SyncerError('DEST_CHECKPOINT_LOST', text);
 }

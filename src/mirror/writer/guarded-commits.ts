@@ -3,6 +3,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { type RetryOptions, retry } from '../../base/util/retry.ts';
 import { encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
 import type { AuditMark, Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
@@ -45,7 +46,7 @@ export interface CommitParts
     DestinationParts,
     'limits' | 'clusterId' | 'checkpointKey' | 'writerName' | 'logger'
   > {
-  readonly client: Pick<EtcdClient, 'txn' | 'range' | 'memberList'>;
+  readonly client: Pick<EtcdClient, 'txn' | 'range' | 'memberList' | 'formerClusterId'>;
 }
 
 export interface CommitOptions {
@@ -198,6 +199,7 @@ export class GuardedCommits {
         : found.checkpoint;
       const isFirst = existing === undefined;
       await refuseSource(client, found.answeredBy, local);
+      if (isFirst && local.checkpointIndex > 0) refuseReplacedDestination(client, found.answeredBy);
       validateCheckpoint(existing, local);
       if (isFirst) await refuseReversed();
       const { seeding, ...prepared } = await prepare(existing);

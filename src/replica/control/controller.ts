@@ -49,6 +49,7 @@ import { Promoter, type PromoterHost, promotionStage } from './promoter.ts';
 import { RecordWatcher } from './record-watcher.ts';
 import { RehearsalKeeper } from './rehearsal-keeper.ts';
 import type { WaitingPromotion } from './waiting-promotion.ts';
+import { answerWithoutSession } from './without-session.ts';
 
 /**
  * Promotions are admitted after this long even if the session has not connected. Connecting waits up
@@ -76,6 +77,10 @@ export class Controller implements OperationHost {
   readonly rehearsals: RehearsalKeeper;
   readonly #promoterHost: PromoterHost = {
     isUndoing: () => this.store.record.undo?.pending !== undefined,
+    outlook: sinceMs =>
+      this.direction?.opened || this.state.undo
+        ? undefined
+        : answerWithoutSession(this.direction, this.#context.errors.recent, sinceMs),
     onRehearsal: seconds => this.rehearsals.open(seconds),
     requireRoom: () => requireRoomForRecords(this.#context.config.dataDir.path),
   };

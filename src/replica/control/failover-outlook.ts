@@ -1,3 +1,4 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import {
   blockedBy,
@@ -5,14 +6,19 @@ import {
   type FailoverStatus,
   undecided,
 } from '../../server/status/fields/failover-status.ts';
-import type { HaStatus } from '../../server/status/fields/ha-status.ts';
 import { Poll } from '../../server/status/probes/poll.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
+import { askPeers } from '../../transport/discovery.ts';
+import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { describeFailoverBlocker } from '../promote/failover-blocker.ts';
+import { settle } from '../recovery/survey.ts';
 import type { Controller } from './controller.ts';
+import { PlanCache } from './plan-cache.ts';
 import type { UndoRequests } from './undo-requests.ts';
+import { answerWithoutSession } from './without-session.ts';
 
-const POLL_MS = 3_000;
+/** Short enough to keep the idle peer connections open. */
+const POLL_MS = 2_000;
 /** The search for a standby that is down fails at least this often. */
 const SEARCH_MS = 30_000;
 const code = 'PROMOTE_INCONSISTENT';
@@ -21,19 +27,27 @@ const code = 'PROMOTE_INCONSISTENT';
 export class FailoverOutlook {
   readonly #context: ModeContext;
   readonly #controller: Controller;
-  readonly #poll: Poll<unknown>;
+  readonly #poll: Poll<SyncerError | undefined>;
+  readonly #plans: PlanCache;
+  #peers: PeerClient | undefined;
 
   constructor(context: ModeContext, controller: Controller, undos: UndoRequests) {
     this.#context = context;
     this.#controller = controller;
-    this.#poll = new Poll<unknown>({
+    this.#plans = new PlanCache(() => undos.planFailover());
+    this.#poll = new Poll({
       subject: () =>
-        JSON.stringify([controller.state.undo, controller.direction?.protection?.hasBase]),
-      // A failover does not plan a running undo again, and nothing else may use the standby then.
-      read: () =>
-        controller.state.undo?.isOwnUndo === false
-          ? undos.planFailover()
-          : requireRoomForRecords(context.config.dataDir.path),
+        JSON.stringify([
+          controller.state.undo,
+          controller.direction?.protection?.hasBase,
+          controller.rehearsals.outdated,
+        ]),
+      read: () => this.#inspect(),
+      release: () => {
+        this.#plans.clear();
+        this.#peers?.[Symbol.dispose]();
+        this.#peers = undefined;
+      },
       intervalMs: POLL_MS,
     });
   }
@@ -43,7 +57,9 @@ export class FailoverOutlook {
     if (state.planning !== undefined) return undecided('another operation is just starting');
     const { result } = this.#poll;
     const refusal =
-      this.#controller.refusalOf(state.undo ? 'fail-over' : 'promote') ?? result?.error;
+      this.#controller.refusalOf(state.undo ? 'fail-over' : 'promote') ??
+      result?.error ??
+      result?.value;
     if (refusal !== undefined) return blockedBy(refusal);
     if (state.undo?.isOwnUndo) return undecided('an undo has to end first');
     if (state.undo)
@@ -52,28 +68,30 @@ export class FailoverOutlook {
       const message = describeFailoverBlocker(direction.opened.promotable);
       return message === undefined ? CAN_FAIL_OVER : blockedBy({ code, message });
     }
-    if (direction?.role === 'passive' && direction.ha)
-      return answerOfCandidate(direction.ha.status);
-    if (direction?.needsSource)
-      return blockedBy({ code, message: 'this instance has never replicated to the standby' });
-    const failure = this.#context.errors.recent.findLast(
-      error =>
-        error.code === 'STANDBY_UNREACHABLE' && Date.now() - Date.parse(error.at) < SEARCH_MS,
-    );
-    return failure ? blockedBy(failure) : undecided('this instance is connecting to the standby');
+    return answerWithoutSession(direction, this.#context.errors.recent, Date.now() - SEARCH_MS);
   }
 
   start(): AsyncDisposable {
     return this.#poll.start();
   }
-}
 
-/** While no instance is active, the one that is asked to fail over takes over without the source. */
-function answerOfCandidate({ blocker, standby }: HaStatus): FailoverStatus {
-  if (blocker?.side === 'destination') return blockedBy(blocker);
-  if (!standby?.confirmed)
-    return blockedBy({ code, message: 'this instance has no data of the source yet' });
-  return standby.lacks_entries
-    ? undecided('this instance may lack entries that the standby needs')
-    : CAN_FAIL_OVER;
+  async #inspect(): Promise<SyncerError | undefined> {
+    await requireRoomForRecords(this.#context.config.dataDir.path);
+    // A failover does not plan a running undo again, and nothing else may use the standby then.
+    if (this.#controller.state.undo?.isOwnUndo !== false) return undefined;
+    return await this.#plans.refusalFor(await this.#readMembership(), performance.now());
+  }
+
+  /** Sums up which members respond, and what they list. They answer from memory, without a login. */
+  async #readMembership(): Promise<string> {
+    const { config, logger } = this.#controller.store.current;
+    this.#peers ??= await openPeerClient(standbyPeerSettings(config), logger);
+    const { values } = await settle(askPeers(this.#peers.http, config.standbyPeers));
+    return values
+      .flatMap(({ url, clusterId, members }) =>
+        members.map(({ id, isLearner }) => `${url} ${clusterId} ${id} ${isLearner}`),
+      )
+      .sort()
+      .join();
+  }
 }

@@ -1,3 +1,5 @@
+import { isRetried, isSourceFailure } from '../../base/errors/error-codes.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -83,10 +85,23 @@ async function findOnce(
   const { view, doubt } = stage;
   if (await isPromoted(context, options, view)) return undefined;
   if (doubt !== undefined) throw doubt;
-  if (config.ha) await followReversal(context, options, view);
-  const { record } = await planAdoption(context, { view, peers, signal });
-  refuseOtherSource({ clusterId: sourceId }, record.sourceId);
-  return record;
+  try {
+    if (config.ha) await followReversal(context, options, view);
+    const { record } = await planAdoption(context, { view, peers, signal });
+    refuseOtherSource({ clusterId: sourceId }, record.sourceId);
+    return record;
+  } catch (error) {
+    throw await withLostStandby(config, error);
+  }
+}
+
+/** A failover is the usual response to a lost source, so the error must say that there is nothing to promote. */
+async function withLostStandby({ dataDir }: Config, error: unknown): Promise<unknown> {
+  const { code, message } = toSyncerError(error);
+  if (!(isSourceFailure(code) && isRetried(code))) return error;
+  if ((await readRecordSummary(dataDir.standby)) === undefined) return error;
+  const text = `the standby was erased or replaced, and cannot be filled again until the source responds (${message})`;
+  return new SyncerError('STANDBY_INDEPENDENT', text);
 }
 
 /** A former source that has just started serves old lists, which lack its virtual members. */

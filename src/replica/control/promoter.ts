@@ -5,6 +5,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { FINISH_REQUEST, type PromotionQueue } from '../../server/promotion/queue.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
+import type { FailoverStatus } from '../../server/status/fields/failover-status.ts';
 import type { PromotionStage } from '../core/role.ts';
 import type { Promotable } from '../promote/promotable.ts';
 import { ReplicaPromotion } from '../promote/promotion.ts';
@@ -14,6 +15,7 @@ import { WaitingPromotion } from './waiting-promotion.ts';
 const SESSION_WAIT_MS = 60_000;
 /** After this long, the operator is told what the promotion is waiting for. */
 const EXPLAIN_AFTER_MS = 5_000;
+const REVIEW_MS = 1_000;
 /** These end the process. It stays up this long first, so that `promote` can read the error. */
 const DISK_ERRORS: ReadonlySet<string> = new Set<ErrorCode>([
   'DATA_DIR',
@@ -31,6 +33,8 @@ export interface PromoterHost {
   readonly needsSource?: () => boolean;
   /** True while an undo is unfinished. A failover waits for it, however long that takes. */
   readonly isUndoing?: () => boolean;
+  /** See `answerWithoutSession`; undefined while a session is connecting, or an undo comes first. */
+  readonly outlook?: (sinceMs: number) => FailoverStatus | undefined;
   /** See `ReplicaPromotionOptions`. */
   readonly onRehearsal?: (seconds: number | undefined) => Promise<void>;
   readonly requireRoom?: () => Promise<void>;
@@ -109,8 +113,10 @@ export class Promoter {
     this.#makeWayFor(request);
     const waiting = new WaitingPromotion(request);
     this.#context.promotions.add(waiting);
-    this.#expireLater(waiting);
-    setTimeout(() => this.#explain(waiting), EXPLAIN_AFTER_MS).unref();
+    const sinceMs = Date.now();
+    this.#expireLater(waiting, sinceMs);
+    this.#refuseOnceErased(waiting, sinceMs);
+    setTimeout(() => this.#explain(waiting, sinceMs), EXPLAIN_AFTER_MS).unref();
     return waiting;
   }
 
@@ -120,17 +126,32 @@ export class Promoter {
     this.#context.promotions.current?.cancel();
   }
 
-  #expireLater(waiting: WaitingPromotion): void {
+  #expireLater(waiting: WaitingPromotion, sinceMs: number): void {
     const expire = (): void =>
       this.#host.isUndoing?.()
-        ? this.#expireLater(waiting)
-        : waiting.refuse(notConnected(this.#context.errors.recent.at(-1)));
+        ? this.#expireLater(waiting, sinceMs)
+        : waiting.refuse(notConnected(this.#causeOfWait(sinceMs)));
     setTimeout(expire, SESSION_WAIT_MS).unref();
   }
 
-  #explain(waiting: WaitingPromotion): void {
+  /** The other blockers may pass while the promotion waits. */
+  #refuseOnceErased(waiting: WaitingPromotion, sinceMs: number): void {
+    if (waiting.isFinished || this.#context.promotions.current !== waiting) return;
+    const outlook = this.#host.outlook?.(sinceMs);
+    if (outlook?.answer === 'no' && outlook.code === 'STANDBY_INDEPENDENT')
+      waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', outlook.reason));
+    else setTimeout(() => this.#refuseOnceErased(waiting, sinceMs), REVIEW_MS).unref();
+  }
+
+  #causeOfWait(sinceMs: number): string {
+    const outlook = this.#host.outlook?.(sinceMs);
+    if (outlook?.answer === 'no') return ` (${outlook.code}: ${outlook.reason})`;
+    return causeOf(this.#context.errors.recent.at(-1));
+  }
+
+  #explain(waiting: WaitingPromotion, sinceMs: number): void {
     const last = this.#context.errors.recent.at(-1);
-    waiting.reason ??= `waiting up to ${SESSION_WAIT_MS / 1_000} s for a session with the standby${causeOf(last)}`;
+    waiting.reason ??= `waiting up to ${SESSION_WAIT_MS / 1_000} s for a session with the standby${this.#causeOfWait(sinceMs)}`;
     if (last === undefined || !this.#host.needsSource?.()) return;
     const text = `this data directory has never replicated to the standby, and cannot begin to${causeOf(last)}. If another one has, stop this etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. Otherwise the standby has no data to promote`;
     waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', text));
@@ -153,8 +174,8 @@ function causeOf(last: RecordedError | undefined): string {
   return last === undefined ? '' : ` (last error: ${last.code}: ${last.message})`;
 }
 
-function notConnected(last: RecordedError | undefined): SyncerError {
-  const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${causeOf(last)}. If the standby is down, start it and try again. If the source is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/promotion.md`;
+function notConnected(cause: string): SyncerError {
+  const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the source is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/promotion.md`;
   return new SyncerError('PROMOTE_INCONSISTENT', text);
 }
 

@@ -152,6 +152,12 @@ function describeData(
   if (situation === 'passive') return unknown(askActive(status));
   if (situation === 'promoted')
     return { state: 'warning', text: 'There is no standby', detail: describeInherited(status) };
+  if (status.failover?.answer === 'no' && status.failover.code === 'STANDBY_INDEPENDENT')
+    return {
+      state: 'bad',
+      text: 'Missing',
+      detail: "Its members were started without the primary's data.",
+    };
   if (status.phase === 'bootstrapping' && (as_of === undefined || !destination.consistent))
     return { state: 'warning', text: 'Incomplete', detail: 'A snapshot is being copied to it.' };
   if (replica !== undefined && !destination.consistent)
@@ -179,6 +185,7 @@ function describeData(
     return { ...answer, detail };
   }
   const behind = pending && `It is ${formatSeconds(lag.seconds)} behind, with ${pending}.`;
+  if (status.phase === 'seating') return { ...answer, detail: 'Replication is reconnecting.' };
   if (!destination.blocked && lag.seconds <= LAG_WARNING_SECONDS) {
     const keepsUp =
       pending && `It is up to date, apart from the last ${formatSeconds(lag.seconds)}.`;
