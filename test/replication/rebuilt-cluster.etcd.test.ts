@@ -1,8 +1,10 @@
 // @module-tag nightly
 
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
+import { until } from '../kit/until.ts';
 import { REHEARSE, run, startPair, UNDO } from './rehearsal-kit.ts';
 
 const FAILOVER = ['promote', '--accept-loss'];
@@ -60,6 +62,14 @@ test.each(['--mode=mirror', '--mode=replica'])(
     // A mirror's service exits when it finds no checkpoint.
     if (flag === '--mode=mirror') await pair.syncer.kill();
     await rebuild(pair.standby, '--initial-cluster-token=other');
+    if (flag === '--mode=replica') {
+      // Once the service has stored the new member, the data directory no longer has the standby's ID there.
+      const [id = ''] = (await pair.standby.etcdctl(['member', 'list'])).split(',');
+      await until(
+        async () => readFileSync(join(pair.syncer.dataDir, 'members.json'), 'utf8').includes(id),
+        'the new member list',
+      );
+    }
     for (const args of [DRY_RUN, UNDO, FAILOVER])
       expect(await pair.command(args, 3)).toMatch(/was cluster \w+, but .* now leads? to cluster/);
   },
