@@ -74,6 +74,7 @@ export class LeadershipTransfer {
   readonly #removals = new Map<number, bigint>();
   /** A leader that has committed this index lists no other virtual member. */
   #aloneFrom: number | undefined;
+  #lastRequests: { readonly encode: () => readonly Uint8Array[]; proposedIn?: number } | undefined;
 
   constructor(options: LeadershipTransferOptions) {
     this.#options = options;
@@ -92,6 +93,14 @@ export class LeadershipTransfer {
     for (const entry of entries) this.#held.add(entry);
   }
 
+  /**
+   * Takes the requests that etcd-syncer could not commit as the leader. They are proposed to each new
+   * leader before any removal, and so cannot reach a cluster that has moved on from this promotion.
+   */
+  handOver(encode: () => readonly Uint8Array[]): void {
+    this.#lastRequests = { encode };
+  }
+
   tick(nowMs: number): readonly Message[] {
     if (nowMs - this.#leaderContactMs >= LEADER_TIMEOUT_MS) this.#leader = NONE;
     this.#startedMs ??= nowMs;
@@ -103,7 +112,8 @@ export class LeadershipTransfer {
       if (!this.#held.isEmpty) return [];
       const [next = id] = this.#others;
       const data = encodeRemoval(next, requestId());
-      return [this.#propose([{ type: EntryType.ConfChange, term: 0, index: 0, data }])];
+      const removal = { type: EntryType.ConfChange, term: 0, index: 0, data };
+      return [this.#propose([...this.#takeLastRequests(), removal])];
     }
     // After a first leader, the successor's log may be behind, and its forced campaigns would keep
     // the other members from ever timing out.
@@ -139,7 +149,7 @@ export class LeadershipTransfer {
     this.#leader = from;
     this.#leaderContactMs = nowMs;
     this.#trackRemovals(received);
-    const held = this.#held.take(BATCH_BYTES);
+    const held = [...this.#takeLastRequests(), ...this.#held.take(BATCH_BYTES)];
     const writes = held.length === 0 ? [] : [this.#propose(held)];
     if (type === MessageType.Heartbeat) {
       return [this.#messageTo(from, { type: MessageType.HeartbeatResp, context }), ...writes];
@@ -151,6 +161,13 @@ export class LeadershipTransfer {
       this.#messageTo(from, { type: MessageType.AppResp, index: this.#acknowledge(received) }),
       ...writes,
     ];
+  }
+
+  #takeLastRequests(): readonly Entry[] {
+    const requests = this.#lastRequests;
+    if (requests === undefined || requests.proposedIn === this.#term) return [];
+    requests.proposedIn = this.#term;
+    return requests.encode().map(data => ({ type: EntryType.Normal, term: 0, index: 0, data }));
   }
 
   /**

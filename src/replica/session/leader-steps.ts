@@ -42,6 +42,8 @@ interface Host {
    */
   readonly isTransferringLeadership: () => boolean;
   readonly startLeadershipTransfer: (successor: bigint | undefined) => void;
+  /** See `LeadershipTransfer.handOver`. */
+  readonly handOver: (encode: () => readonly Uint8Array[]) => void;
 }
 
 /**
@@ -167,6 +169,7 @@ export class LeaderSteps {
       signal,
       stragglerMs,
     );
+    if (this.#host.isTransferringLeadership()) this.#host.handOver(lastRequests);
     // etcd syncs its commit index only together with an entry. Without one more, members that crash
     // forget the removals, and can then elect a leader only if all of them are up.
     await this.#oncePerLeadership(

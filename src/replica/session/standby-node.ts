@@ -135,6 +135,7 @@ export class StandbyNode {
       handleReady: ready => this.#handleReady(ready),
       holdWrites: () => this.holdWrites(),
       isTransferringLeadership: () => this.isTransferringLeadership,
+      handOver: encode => this.#leadershipTransfer?.handOver(encode),
       startLeadershipTransfer: successor => this.#startLeadershipTransfer(successor),
     });
   }

@@ -47,6 +47,15 @@ describe('the last virtual member during a promotion', () => {
     expect(change).toMatchObject({ id: 77n, type: 1, nodeId: SELF });
   });
 
+  test('proposes the requests that were handed over to each leader, once', () => {
+    const last = newTransfer();
+    const data = Uint8Array.of(1);
+    last.handOver(() => [data]);
+    const proposedIn = (term: number) =>
+      last.step(from(1n, { type: MessageType.Heartbeat, term }), 0).flatMap(sent => sent.entries);
+    expect([8, 8, 9].map(proposedIn)).toMatchObject([[{ data }], [], [{ data }]]);
+  });
+
   test('does not follow a leader in a copy term, which must commit nothing', () => {
     const last = newTransfer();
     const term = copyTermAfter(END.term);
