@@ -3,8 +3,9 @@
 import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
-import type { EtcdCluster } from '../kit/cluster.ts';
+import { EtcdCluster } from '../kit/cluster.ts';
 import { Program } from '../kit/program.ts';
+import { DEAD } from '../mirror/check/fake-member.ts';
 import { headerOf, OrdinaryPair } from '../replica/kit/ordinary-pair.ts';
 
 const programs = await binariesFor('3.6');
@@ -79,3 +80,30 @@ test.each(['mirror', 'replica'])(
     }
   },
 );
+
+test("resync prunes a stranger at the standby's address only after a reset", async () => {
+  await using pair = await OrdinaryPair.start({ programs });
+  pair.args[0] = '--on-nonempty=prune';
+  const instance = await pair.createInstance();
+  instance.start();
+  await instance.caughtUp();
+  await instance.kill('SIGTERM');
+  await takeFirstAddress(pair.b);
+  await pair.b.ready();
+  await pair.b.etcdctl(['put', 'key', 'unrelated']);
+  await pair.expectRefusal(instance, 'now lead to cluster', 'resync', '--force');
+  await using reset = new Program(['reset', '--yes', `--data-dir=${instance.dataDir}`]);
+  expect(await reset.exited(), reset.stderr).toBe(0);
+  await pair.succeed(instance, 'resync', '--force');
+});
+
+test('a cluster that the first start has refused is not expected later', async () => {
+  await using pair = await OrdinaryPair.start({ programs });
+  await using mistake = await EtcdCluster.start({ programs });
+  for (const cluster of [pair.a, mistake]) await cluster.etcdctl(['put', 'key', 'value']);
+  const instance = await pair.createInstance();
+  instance.start([`--dest-endpoints=${mistake.endpoints},${DEAD}`]);
+  expect(await instance.exited()).toBe(3);
+  instance.start([`--dest-endpoints=${pair.b.endpoints},${DEAD}`]);
+  await pair.expectReplication(pair.a);
+});

@@ -4,6 +4,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { printable, printableData } from '../../base/util/printable.ts';
 import type { Config } from '../../config/options.ts';
 import { startCommand } from '../../config/systemd.ts';
+import { fetchOwnStatus } from '../../pair/own-status.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
@@ -46,8 +47,10 @@ export function statusCommand(parent: Command): void {
     .action(async (options: Record<string, unknown> & StatusFlags) => {
       const config = configOf(options);
       using running = await findRunning(config);
-      if (options.watch === true) return await watch(running, options);
-      const status = await fetchStatus(running).catch(error => explainSilence(error, config));
+      if (options.watch === true) return await watch(running, config, options);
+      const status = await fetchOwnStatus(running, config).catch(error =>
+        explainSilence(error, config),
+      );
       printResult(
         options,
         status,
@@ -75,11 +78,11 @@ function explainSilence(error: unknown, { config, mode }: Config): never {
  * Shows the status repeatedly until interrupted. While the process is unreachable, it shows the
  * error and keeps polling.
  */
-async function watch(running: RunningSyncer, flags: StatusFlags): Promise<void> {
+async function watch(running: RunningSyncer, config: Config, flags: StatusFlags): Promise<void> {
   const isDrawn = process.stdout.isTTY === true && flags.json !== true;
   if (isDrawn) process.stdout.write(CLEAR_ALL);
   for (;;) {
-    const text = await renderUpdate(running, flags, isDrawn);
+    const text = await renderUpdate(running, config, flags, isDrawn);
     if (isDrawn) drawPage(process.stdout, text);
     else process.stdout.write(`${text}\n`);
     await sleep(flags.interval * 1_000);
@@ -88,12 +91,13 @@ async function watch(running: RunningSyncer, flags: StatusFlags): Promise<void> 
 
 async function renderUpdate(
   running: RunningSyncer,
+  config: Config,
   flags: StatusFlags,
   isDrawn: boolean,
 ): Promise<string> {
   const at = new Date().toISOString();
   try {
-    const status = await fetchStatus(running);
+    const status = await fetchOwnStatus(running, config);
     if (flags.json === true) return JSON.stringify(status);
     if (isDrawn)
       return `${running.url}  ${at}\n\n${formatStatus(printableData(status), stdoutTerminal(), flags.verbose)}`;

@@ -22,6 +22,7 @@ import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { hasKeysUnder } from '../../etcd/client/prefix.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
 import { readDivergence } from '../../storage/data-dir/divergence.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
@@ -109,8 +110,7 @@ async function attemptResync(
   guardOverwrite({ kind: 'resync', isFollowing, isPrimary }, 'DEST_PROMOTED', isForced);
   if (plan.before?.clusterId !== clusterId)
     await sourceCluster(options).requireOneCluster({ isNew: true });
-  if (plan.before === undefined)
-    await destinationCluster(options).requireOneCluster({ isNew: true });
+  if (!isFollowing) await refuseOtherDestination(options, client, atDestination.answeredBy);
   const next =
     plan.before === undefined ? await applyNonemptyPolicy(plan.next, config, client) : plan.next;
   if (dryRun) return report;
@@ -125,6 +125,20 @@ async function attemptResync(
     changes.push({ key: checkpointKey(prefix, before.clusterId), version, checkpoint: superseded });
   }
   return (await replaceCheckpoints(client, changes)) ? report : undefined;
+}
+
+/** An --on-nonempty in the configuration was meant for the former destination, not for a stranger at its address. */
+async function refuseOtherDestination(
+  context: Context,
+  client: EtcdClient,
+  clusterId: bigint,
+): Promise<void> {
+  const cluster = destinationCluster(context);
+  await cluster.requireOneCluster({ isNew: true });
+  const formerId = (await cluster.storedId()) ?? clusterId;
+  if (formerId === clusterId || !(await hasKeysUnder(client, '' as ByteString))) return;
+  const text = `the destination was cluster ${formerId.toString(16)}, but its endpoints now lead to cluster ${clusterId.toString(16)}, which has keys. If that is the new standby, run \`etcd-syncer reset\`, and repeat this command`;
+  throw new SyncerError('DEST_NOT_EMPTY', text);
 }
 
 /**

@@ -1,10 +1,11 @@
+import { existsSync } from 'node:fs';
 import { isDeepStrictEqual } from 'node:util';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
-import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
+import { type Cluster, destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
@@ -17,6 +18,7 @@ import { openPeerClient, type PeerClient } from '../peer/peer-client.ts';
 import { directedConfig, standbyPeersOf } from '../records/direction.ts';
 import {
   currentPeerUrls,
+  isAtEndpoints,
   isListed,
   type KnownCluster,
   type KnownClusters,
@@ -24,8 +26,8 @@ import {
   plannedSide,
   retiredAfter,
   roleAfter,
-  SIDES,
   type Side,
+  SIDES,
   urlsOf,
 } from '../records/known-clusters.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';
@@ -104,7 +106,11 @@ export class ClusterObserver {
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'ignoring the stored member lists');
     }
-    for (const side of SIDES) await this.#confirm(side);
+    for (const side of SIDES) {
+      const known = this.#observed[side];
+      if (known && isAtEndpoints(known, this.#clusterAt(side).endpoints))
+        await this.#confirm(side, known.clusterId);
+    }
     this.#clients.source = await openPeerClient(peerFilesOf(config), logger);
     this.#clients.standby = await openPeerClient(standbyFilesOf(config), logger);
     for (const side of SIDES) void repeat(() => this.#poll(side), POLL_MS, this.#stop.signal);
@@ -263,7 +269,7 @@ export class ClusterObserver {
   }
 
   async #update(side: Side, poll: Poll): Promise<void> {
-    const { config, logger } = this.#context;
+    const { config } = this.#context;
     const before = this.known[side];
     const cluster = identifyCluster(poll, before?.members ?? []);
     if (cluster === undefined || this.#stop.signal.aborted) return;
@@ -284,22 +290,31 @@ export class ClusterObserver {
       ...(isLocated && { foundAt: config.destEndpoints }),
       ...(config.derivesVirtualUrls && virtualUrls && { virtualUrls }),
     };
-    if (isDeepStrictEqual(known, this.#observed[side])) return;
+    if (!isDeepStrictEqual(known, this.#observed[side])) await this.#store(side, known);
+    await this.#confirm(side, clusterId);
+  }
+
+  async #store(side: Side, known: KnownCluster): Promise<void> {
+    const { config, logger } = this.#context;
     // If the other side has the same ID, it was stored while the endpoints were swapped.
-    const isMirrored = this.#observed[roleAfter(1, side)]?.clusterId === clusterId;
+    const isMirrored = this.#observed[roleAfter(1, side)]?.clusterId === known.clusterId;
     this.#observed = { ...(!isMirrored && this.#observed), [side]: known };
     await this.#writes
       .run(() => knownClustersFile(config.dataDir).write(this.#observed))
       .catch((error: unknown) =>
         logger.warn({ reason: errorText(error) }, "could not save the members' addresses"),
       );
-    await this.#confirm(side);
   }
 
-  /** Clients then skip any other cluster at this side's endpoints. */
-  async #confirm(side: Side): Promise<void> {
-    const cluster = (side === 'source' ? sourceCluster : destinationCluster)(this.#context);
-    await this.#writes.run(() => cluster.confirm(this.#observed[side]?.clusterId));
+  /** Makes clients skip any other cluster. Until a learner has joined, the endpoints may be a mistake. */
+  async #confirm(side: Side, clusterId: bigint): Promise<void> {
+    const { identity } = this.#context.config.dataDir;
+    if (this.#record().count > 0 || existsSync(identity.path))
+      await this.#writes.run(() => this.#clusterAt(side).confirm(clusterId));
+  }
+
+  #clusterAt(side: Side): Cluster {
+    return (side === 'source' ? sourceCluster : destinationCluster)(this.#context);
   }
 }
 

@@ -144,9 +144,12 @@ function missingUrls(configured: readonly string[], known: KnownCluster, kind: U
 
 /** False if the operator has pointed --dest-endpoints elsewhere since the cluster was found. */
 export function isAtEndpoints(known: KnownCluster, endpoints: readonly string[]): boolean {
+  const { foundAt = [] } = known;
+  // Beside a member's own URL, another one may just have been down.
+  const proxies = foundAt.some(url => wasListed(known, url)) ? [] : foundAt;
   return (
-    endpoints.length === 0 ||
-    endpoints.some(url => wasListed(known, url) || known.foundAt?.includes(url))
+    endpoints.every(url => foundAt.includes(url)) ||
+    endpoints.some(url => wasListed(known, url) || proxies.includes(url))
   );
 }
 
