@@ -91,6 +91,13 @@ export class FailoverOutlook {
     const alarm = await findAlarm(client, config.checkpointPrefix);
     if (alarm !== undefined) return answerTo(alarm);
     const checkpoint = await readStandby(client, keyFilterOf(config), sourceId);
+    const { openMs, isRehearsal } = checkpoint.promoted ?? {};
+    // After a failback that this instance has missed, a failover would promote the other cluster.
+    if (openMs !== undefined && !isRehearsal && this.#host.pipeline() === undefined)
+      return blockedBy({
+        code: 'DEST_PROMOTED',
+        message: 'the destination has already been promoted',
+      });
     const blocker = findFailoverBlocker(assessCopy(checkpoint));
     const committed = this.#host.pipeline()?.committed ?? Number.POSITIVE_INFINITY;
     if (blocker !== undefined || committed <= checkpoint.index) return answerTo(blocker);

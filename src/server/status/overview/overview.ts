@@ -85,7 +85,11 @@ function findPrimary(
   const [source, destination] = [clusters.source.name, clusters.destination.name];
   switch (situation) {
     case 'unconnected': {
-      const detail = `This instance replicates from ${source}, but has not confirmed that role since it started.`;
+      const { failover } = status;
+      const detail =
+        failover?.answer === 'no' && failover.code === 'DEST_PROMOTED'
+          ? `${destination} was promoted, and this instance has yet to find the current direction.`
+          : `This instance replicates from ${source}, but has not confirmed that role since it started.`;
       return { state: 'unknown', text: 'Unknown', detail };
     }
     case 'superseded': {
@@ -198,10 +202,9 @@ function describeData(
 function describeInherited({ promotion, replicated_at, caught_up_at }: Status): string {
   if (promotion?.complete === true)
     return "Replication has ended. The new primary has all of the old one's writes until the promotion.";
-  // A failover without the source applies what earlier processes had received.
-  const until =
-    replicated_at ??
-    (promotion?.source_answers === false && !promotion.promoted_before ? caught_up_at : undefined);
+  // A failover without the source applies what earlier processes, or a rehearsal, had received.
+  const hasAppliedAll = promotion?.source_answers === false && !promotion.promoted_before;
+  const until = (hasAppliedAll ? caught_up_at : undefined) ?? replicated_at;
   if (until !== undefined)
     return `Replication has ended. The new primary has the old one's writes until ${until}, and may lack later ones.`;
   return sentences(
