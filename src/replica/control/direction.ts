@@ -44,6 +44,7 @@ import { HaInstance } from './ha-instance.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
 import { Promoter, type PromoterHost } from './promoter.ts';
 import type { RecordWatcher } from './record-watcher.ts';
+import { ReversalHint } from './reversal-hint.ts';
 import { SingleInstance } from './single-instance.ts';
 
 interface DirectionOptions {
@@ -78,6 +79,8 @@ export class Direction {
   #adoption: Adoption | undefined;
   /** True while a data directory that has never led the standby waits for its first session. */
   #needsSource = false;
+  /** Present while the source's ID is unknown. */
+  #reversal: ReversalHint | undefined;
 
   constructor(context: ModeContext, options: DirectionOptions) {
     this.context = context;
@@ -85,6 +88,7 @@ export class Direction {
     this.promoter = new Promoter(context, {
       ...options.promoterHost,
       needsSource: () => this.#needsSource,
+      reversalAdvice: () => this.#reversal?.advice,
     });
     this.role = firstRole(options.purpose);
     this.#options = options;
@@ -233,6 +237,19 @@ export class Direction {
 
   readonly #noteError = (error: SyncerError): void => void this.context.errors.record(error);
 
+  async #findSourceId(): Promise<bigint> {
+    const { context } = this;
+    this.#reversal = new ReversalHint(context);
+    const identify = () =>
+      identifyRaftSource(context).catch((error: unknown) => {
+        void this.#reversal?.check();
+        throw error;
+      });
+    const sourceId = await findClusterId(context, identify, context.signal);
+    this.#reversal = undefined;
+    return sourceId;
+  }
+
   async #findClusters(): Promise<Outcome> {
     const { context, purpose, promoter } = this;
     const { config, signal } = context;
@@ -246,8 +263,7 @@ export class Direction {
     const summary = await readRecordSummary(config.dataDir.standby);
     // Under --ha, the record may still arrive from another instance.
     this.#needsSource = summary === undefined && !config.ha;
-    const sourceId =
-      planned?.learner.clusterId ?? (await findClusterId(context, identifyRaftSource, signal));
+    const sourceId = planned?.learner.clusterId ?? (await this.#findSourceId());
     const hasEndedReplication = summary?.hasEndedReplication === true;
     const find = (): Promise<StandbyCluster> =>
       findStandby(context, { tls, sourceId, hasEndedReplication, signal });

@@ -31,6 +31,8 @@ type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
 export interface PromoterHost {
   /** True if no session can be opened while the source is down. */
   readonly needsSource?: () => boolean;
+  /** See `ReversalHint`. */
+  readonly reversalAdvice?: () => string | undefined;
   /** True while an undo is unfinished. A failover waits for it, however long that takes. */
   readonly isUndoing?: () => boolean;
   /** See `answerWithoutSession`; undefined while a session is connecting, or an undo comes first. */
@@ -152,6 +154,11 @@ export class Promoter {
   #explain(waiting: WaitingPromotion, sinceMs: number): void {
     const last = this.#context.errors.recent.at(-1);
     waiting.reason ??= `waiting up to ${SESSION_WAIT_MS / 1_000} s for a session with the standby${this.#causeOfWait(sinceMs)}`;
+    const advice = this.#host.reversalAdvice?.();
+    if (advice !== undefined) {
+      waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', advice));
+      return;
+    }
     if (last === undefined || !this.#host.needsSource?.()) return;
     const text = `this data directory has never replicated to the standby, and cannot begin to${causeOf(last)}. If another one has, stop this etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. Otherwise the standby has no data to promote`;
     waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', text));

@@ -54,8 +54,15 @@ export async function openStandbyClient(context: Context): Promise<DestinationAc
   }
 }
 
+/** Connects at --dest-endpoints if there are any, and else through the peer ports. */
+export async function openStandby(context: Context): Promise<DestinationAccess> {
+  if (context.config.destEndpoints.length === 0) return await openStandbyClient(context);
+  const client = await openAtEndpoints(context);
+  return { client, [Symbol.dispose]: () => client.close() };
+}
+
 /** Falls back to the source's login, because seeding replaces --dest-user with the source's users. */
-export async function openAtEndpoints(context: Context): Promise<EtcdClient> {
+async function openAtEndpoints(context: Context): Promise<EtcdClient> {
   const { config, environment } = context;
   const open = async (side: Side): Promise<EtcdClient> => {
     const login = loadLogin(side, config, environment);
