@@ -19,6 +19,7 @@ import { failbackRoutes } from './failback/routes.ts';
 import { feedRoute } from './ha/feed.ts';
 import { LeaderProbe } from './membership/leader-probe.ts';
 import { openStandbyClient } from './membership/standby-client.ts';
+import { readKnownPromotion } from './records/known-promotion.ts';
 import { withStoredDirection } from './records/direction.ts';
 import { undoRoutes } from './rehearsal/routes.ts';
 import type { ReplicaSession } from './session/session.ts';
@@ -35,6 +36,7 @@ const STANDBY_ON_ITS_OWN: readonly ProcessRole[] = ['rehearsing', 'promoted'];
 export class ReplicaMode implements Mode {
   readonly routes: readonly Route[];
   readonly openDestination = openStandbyClient;
+  readonly readPromotion = readKnownPromotion;
   readonly #context: ModeContext;
   readonly #controller: Controller;
   readonly #switchovers: SwitchoverRequests;

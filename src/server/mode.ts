@@ -1,5 +1,6 @@
 import type { PathProbe } from '../base/net/black-hole.ts';
 import type { OpenDestination } from '../clusters/primary/pair-access.ts';
+import type { KnownPromotion } from '../clusters/primary/promoted-data.ts';
 import type { RunContext } from '../config/context.ts';
 import type { Config } from '../config/options.ts';
 import type { Route } from './http/routes.ts';
@@ -33,6 +34,7 @@ export interface Mode {
   /** The clusters for which this instance takes part in an election under --ha, if it does. */
   readonly haClusters?: ClusterIds | undefined;
   readonly openDestination?: OpenDestination;
+  readonly readPromotion?: (dataDir: Config['dataDir']) => Promise<KnownPromotion | undefined>;
   status(): ModeStatus;
   /** For a mode that can reverse its direction: the configuration of the current one. */
   currentConfig?(): Promise<Config>;

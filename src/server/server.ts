@@ -105,8 +105,13 @@ export class Server<M extends Mode = Mode> {
     this.#blackHoles = new BlackHoleWatch({ status, probes, errors, logger });
     this.#workspace = new WorkspaceWatch(config.dataDir.path);
     this.#caughtUp = new CaughtUpTime(currentConfig);
-    const { openDestination } = this.mode;
-    this.#primary = new PrimaryWatch(this.#context, { status, currentConfig, openDestination });
+    const { openDestination, readPromotion } = this.mode;
+    this.#primary = new PrimaryWatch(this.#context, {
+      status,
+      currentConfig,
+      openDestination,
+      readPromotion,
+    });
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions),

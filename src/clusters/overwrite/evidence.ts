@@ -1,4 +1,5 @@
-import type { PairView } from '../primary/decide.ts';
+import type { ClusterView, PairView } from '../primary/decide.ts';
+import type { KnownPromotion } from '../primary/promoted-data.ts';
 
 /* What each kind of overwrite must read from its target, just before it acts. */
 
@@ -26,6 +27,15 @@ export interface FailbackEvidence {
   readonly pair: PairView;
   /** Replica mode: true if the target's term shows that it has been a standby since the promotion. */
   readonly wasLed?: boolean | undefined;
+}
+
+/** A replica's failback also reads the cluster whose data is to replace the target's. */
+export interface PromotedDataEvidence {
+  readonly kind: 'promoted-data';
+  readonly promoted: ClusterView;
+  readonly promotion: KnownPromotion;
+  /** True if the service has ever read a primary record. */
+  readonly hadRecord: boolean;
 }
 
 /** The target is a mirror's destination. */
@@ -64,6 +74,7 @@ export interface SeedingEvidence {
 export type Evidence =
   | UndoEvidence
   | FailbackEvidence
+  | PromotedDataEvidence
   | ResyncEvidence
   | AdoptionEvidence
   | ResumedAdoptionEvidence

@@ -1,10 +1,12 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { decidePrimary, standbyState } from '../primary/decide.ts';
+import { hasPromotionRecord, hasStandbyLog, namesItself } from '../primary/promoted-data.ts';
 import type {
   AdoptionEvidence,
   Evidence,
   FailbackEvidence,
+  PromotedDataEvidence,
   ResumedAdoptionEvidence,
   ResyncEvidence,
   SeedingEvidence,
@@ -47,6 +49,8 @@ function objectionTo(evidence: Evidence): Objection | undefined {
       return objectionToUndo(evidence);
     case 'failback':
       return objectionToFailback(evidence);
+    case 'promoted-data':
+      return objectionToPromotedData(evidence);
     case 'resync':
       return objectionToResync(evidence);
     case 'adoption':
@@ -82,6 +86,25 @@ function objectionToFailback({ pair, wasLed }: FailbackEvidence): Objection | un
   if (!wasLed) return undefined;
   return unproven(
     'the old source has been a standby since that promotion, and may have been promoted itself',
+  );
+}
+
+function objectionToPromotedData({
+  promoted,
+  promotion,
+  hadRecord,
+}: PromotedDataEvidence): Objection | undefined {
+  const hasLog = hasStandbyLog(promoted, promotion);
+  if (namesItself(promoted, promotion.standby)) {
+    if (hasLog || hasPromotionRecord(promoted, promotion)) return undefined;
+    return unproven(
+      "the promoted cluster has been erased or restored, and does not prove that it has the promotion's data",
+    );
+  }
+  // An earlier release wrote no record.
+  if (hasLog && promotion.isWitnessed && !hadRecord) return undefined;
+  return outdated(
+    'the promoted cluster has no record of the promotion, so it may have been erased, restored or released',
   );
 }
 

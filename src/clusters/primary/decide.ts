@@ -19,6 +19,8 @@ export interface ClusterView {
   /** The pairs whose record cannot be decoded. Their IDs are in no particular order. */
   readonly unreadable: readonly Roles[];
   readonly follows: readonly Following[];
+  /** Its raft term, if it has responded. */
+  readonly term?: number;
 }
 
 export type PairView = Readonly<Record<PairSide, ClusterView>>;

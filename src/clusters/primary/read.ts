@@ -6,7 +6,7 @@ import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
-import { toId } from '../../etcd/client/int64.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import type { ClusterView, Following } from './decide.ts';
 import { decodePrimaryRecord, type PrimaryRecord, type Roles } from './record.ts';
@@ -58,7 +58,7 @@ export async function readClusterView(
       if (mark?.standby === clusterId) follows.push({ source: mark.source, state: 'rehearsing' });
     }
   }
-  return { clusterId, records, unreadable, follows };
+  return { clusterId, records, unreadable, follows, term: toNumber(header?.raft_term) };
 }
 
 function stateOfCheckpoint(value: Uint8Array): Following['state'] | undefined {

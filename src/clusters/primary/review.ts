@@ -8,6 +8,7 @@ import {
   standbyState,
   unseen,
 } from './decide.ts';
+import { hasStandbyLog, type KnownPromotion } from './promoted-data.ts';
 import { describeClosed, type PrimaryRecord } from './record.ts';
 
 /* Compares the primary record with what a service is doing. Pure. */
@@ -20,6 +21,10 @@ export interface ServiceFacts {
   readonly reversals: number;
   /** The clusters that the service has replicated between, as far as they are known. */
   readonly clusterIds?: Readonly<Record<PairSide, bigint | undefined>>;
+  /** The highest that the service has ever read. */
+  readonly highestEpoch?: number;
+  /** Replica mode, if the primary is the destination. */
+  readonly promotion?: KnownPromotion | undefined;
 }
 
 interface Repair {
@@ -32,13 +37,22 @@ interface Repair {
  * as low as possible, so that it cannot override an operation that this service has missed.
  */
 export function planRepair(pair: PairView, service: ServiceFacts): Repair | undefined {
+  const { isReplica, primary, promotion, highestEpoch = 0 } = service;
+  const isProven = promotion?.isWitnessed && hasStandbyLog(pair.destination, promotion);
+  if (isReplica && primary === 'destination' && !isProven) return undefined;
+  const repair = findMissing(pair, service);
+  // A cluster that has lost a record may have lost data too.
+  return repair && repair.record.epoch > highestEpoch ? repair : undefined;
+}
+
+function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined {
   const { primary: side, isReplica, reversals, clusterIds } = service;
   // An unrelated cluster at a side's address has no record either, and must not be given one.
   const isReplaced = (each: PairSide): boolean =>
     clusterIds?.[each] !== undefined && clusterIds[each] !== pair[each].clusterId;
   if (isReplaced(side) || isReplaced('destination')) return undefined;
   if (isReplaced('source'))
-    return planRepair({ ...pair, source: unseen(clusterIds?.source) }, service);
+    return findMissing({ ...pair, source: unseen(clusterIds?.source) }, service);
   const { primary: named, record: found, conflict } = decidePrimary(pair);
   if (conflict !== undefined || standbyState(pair, side)) return undefined;
   const [primary, standby] = [pair[side].clusterId, pair[otherSide(side)].clusterId];
@@ -70,7 +84,7 @@ export function hasLost(pair: PairView, remembered: Claim): boolean {
 export function findProblem(
   pair: PairView,
   decision: PrimaryDecision,
-  { primary }: ServiceFacts,
+  { primary, isReplica, reversals }: ServiceFacts,
   isLost = false,
 ): string | undefined {
   const { conflict, record } = decision;
@@ -80,7 +94,11 @@ export function findProblem(
       ? ''
       : `: if cluster ${id} is the primary, run \`etcd-syncer promote --confirm-primary=${id}\``;
   if (conflict !== undefined) return `${conflict}${remedy}`;
-  if (record === undefined) return undefined;
+  if (record === undefined) {
+    const isDue = primary === 'source' ? reversals > 0 : isReplica;
+    if (!isDue || standbyState(pair, primary)) return undefined;
+    return `the primary record is missing, as after a cluster was erased, restored or released${remedy}`;
+  }
   if (isLost)
     return `the primary record of epoch ${record.epoch} was deleted, or lost in a restore${remedy}`;
   if (!record.isOpen) return describeClosed(record.primary);

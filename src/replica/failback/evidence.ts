@@ -1,18 +1,25 @@
+import { errorText } from '../../base/errors/errors.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
+import { namesItself } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
+import type { Roles } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
+import { formatId } from '../../transport/peer-http.ts';
 import { failbackRefused } from '../core/admission.ts';
 import { wasLedSince } from '../core/terms.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
+import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
+import { readKnownPromotion } from '../records/known-promotion.ts';
 import type { SwitchoverPlan } from '../records/switchover-record.ts';
 
 interface FailbackTarget {
@@ -37,6 +44,60 @@ export async function guardFailback(
       ? 'If no client depends on it, repeat the command with --common-revision=0'
       : OUTDATED_ACTION;
   throw failbackRefused(`${objection.reason}. ${remedy}`);
+}
+
+/**
+ * Throws FAILBACK_REFUSED unless the promoted cluster proves that it has the promotion's data.
+ *
+ * @param commonRevision 0 is the operator's word that the clusters need have nothing in common
+ */
+export async function guardPromotedData(
+  context: Context,
+  { plan, nextConfig, signal }: Omit<FailbackTarget, 'knownTerm'>,
+  commonRevision: number | undefined,
+): Promise<void> {
+  const { dataDir, checkpointPrefix } = context.config;
+  const { clusterId } = plan.standby;
+  const promotion = await readKnownPromotion(dataDir);
+  if (promotion === undefined) throw failbackRefused(`${dataDir.standby} is missing or corrupt`);
+  using client = await sourceCluster({ ...context, config: nextConfig }).connect({ clusterId });
+  const promoted = await orAborted(readClusterView(client, checkpointPrefix), signal);
+  const hadRecord = (await readHighestEpoch(context)) > 0;
+  const evidence = { kind: 'promoted-data', promoted, promotion, hadRecord } as const;
+  const objection = findObjection(evidence, commonRevision === 0);
+  if (objection === undefined) return;
+  const remedy =
+    objection.kind === 'unproven'
+      ? 'To overwrite it anyway, repeat the command with --common-revision=0'
+      : adviseConfirmation({ ...promotion, primary: clusterId });
+  throw failbackRefused(
+    `${objection.reason}. The old source may have the only good copy. ${remedy}`,
+  );
+}
+
+/** A restore gives the promoted cluster a new ID. Throws FAILBACK_REFUSED unless the operator has confirmed it. */
+export async function requireConfirmedId(
+  context: Context,
+  ports: ClientPortsOptions,
+  ids: Roles & { readonly former: bigint },
+  signal: AbortSignal,
+): Promise<void> {
+  const change = describeNewId('promoted cluster', ids.former, ids.primary);
+  if (ids.primary === ids.standby) throw failbackRefused(`${change}, the old source`);
+  const read = (client: EtcdClient) => readClusterView(client, context.config.checkpointPrefix);
+  const view = await readAtAnyMember(context, ports, read, signal).catch((error: unknown) => {
+    throw failbackRefused(`${change}, which cannot be read: ${errorText(error)}`);
+  });
+  if (!namesItself(view, ids.standby))
+    throw failbackRefused(`${change}. ${adviseConfirmation(ids)}`);
+}
+
+export function describeNewId(side: string, former: bigint, current: bigint): string {
+  return `the ${side} was cluster ${formatId(former)}, but its URLs now lead to cluster ${formatId(current)}`;
+}
+
+function adviseConfirmation({ primary, standby }: Roles): string {
+  return `Only if cluster ${formatId(primary)} has the data that clients need, run \`etcd-syncer promote --confirm-primary=${formatId(primary)} --cluster-id=${formatId(standby)}\` and repeat the command`;
 }
 
 /** Asks both clusters which is the primary, for the guard. Throws unless both have a leader. */

@@ -9,7 +9,7 @@ import { requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { newMemberId, ownMember } from '../../learner/membership/source-members.ts';
 import { checkOldHistory } from '../../old-source/rebuilt.ts';
 import { type ClusterView, discover } from '../../transport/discovery.ts';
-import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { PeerServer } from '../../transport/server.ts';
 import { isVirtual, requireDistinctIdSuffixes } from '../cluster/standby-cluster.ts';
 import { failbackRefused } from '../core/admission.ts';
@@ -34,7 +34,7 @@ import {
   surveyMembers,
 } from '../switchover/plan.ts';
 import { checkClusters } from './check-clusters.ts';
-import { guardFailback } from './evidence.ts';
+import { describeNewId, guardFailback, guardPromotedData, requireConfirmedId } from './evidence.ts';
 import { findLeftovers, sharesUrl, withLeftovers } from './leftovers.ts';
 import { nextLearnerProblem } from './next-learner.ts';
 
@@ -109,18 +109,22 @@ export async function planFailback(
     findSource,
     interrupted?.source.virtual,
   );
-  const standby = await survey('promoted cluster', recorded.standby, standbyPeers.http, async () =>
+  const standby = await survey('promoted cluster', undefined, standbyPeers.http, async () =>
     (await discover(standbyPeers.http, config.standbyPeers)).at(0),
   );
-  // The promoted cluster's client ports may have been unreachable at the start.
   const clientPorts = { members: standby.real, http: standbyPeers.http, peerTls: standbyPeers.tls };
+  if (standby.clusterId !== recorded.standby) {
+    const ids = { former: recorded.standby, primary: standby.clusterId, standby: recorded.source };
+    await requireConfirmedId(context, clientPorts, ids, signal);
+  }
+  // The promoted cluster's client ports may have been unreachable at the start.
   if ((await readPromotionFacts(dataDir)).commonRevision === undefined)
     await importPromotionKey(context, clientPorts, recorded.source);
   const facts = await readPromotionFacts(dataDir);
   const sourcePorts = new PeerPorts(sourcePeers.http, recorded.source, logger);
   const leftovers = await findLeftovers(sourcePorts, source, interrupted?.source.virtual ?? []);
   const virtual = withLeftovers(
-    newVirtualMembers(config, instances, recorded.standby, source.real),
+    newVirtualMembers(config, instances, standby.clusterId, source.real),
     leftovers,
   );
   const { learner } = (await readRecordSummary(dataDir.standby)) ?? {};
@@ -155,6 +159,10 @@ export async function planFailback(
     problems.push(
       await problemOf(() => guardFailback(context, target, givenRevision !== undefined)),
     );
+  }
+  if (!problems.some(Boolean)) {
+    const target = { plan: draft, nextConfig: configAfter(draft), signal };
+    problems.push(await problemOf(() => guardPromotedData(context, target, givenRevision)));
   }
   if (!problems.some(Boolean)) {
     const next = { ...context, config: configAfter(draft) };
@@ -196,9 +204,10 @@ interface Survey extends ClusterView {
   readonly problems: readonly string[];
 }
 
+/** @param expectedId undefined if the caller checks the ID */
 async function survey(
   side: string,
-  clusterId: bigint,
+  expectedId: bigint | undefined,
   http: PeerHttp,
   find: () => Promise<ClusterView | undefined>,
   earlier: readonly Member[] = [],
@@ -211,10 +220,10 @@ async function survey(
         : 'be running and have a leader';
     throw failbackRefused(`the ${side} must ${need}: ${error.message}`);
   });
-  if (view?.clusterId !== clusterId)
-    throw failbackRefused(
-      `the ${side} was cluster ${formatId(clusterId)}, but its URLs now lead to cluster ${formatId(view?.clusterId ?? 0n)}`,
-    );
+  if (view === undefined) throw failbackRefused(`the ${side} was not found at its URLs`);
+  const { clusterId } = view;
+  if (expectedId !== undefined && clusterId !== expectedId)
+    throw failbackRefused(describeNewId(side, expectedId, clusterId));
   const isLeftover = (member: Member): boolean => earlier.some(other => sharesUrl(member, other));
   const isReal = (member: Member): boolean =>
     !(member.isLearner || isVirtual(member) || isLeftover(member));

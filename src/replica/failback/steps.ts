@@ -16,7 +16,7 @@ import type {
   SwitchoverPlan,
   SwitchoverRecord,
 } from '../records/switchover-record.ts';
-import { guardFailback } from './evidence.ts';
+import { guardFailback, guardPromotedData } from './evidence.ts';
 import { OldSource } from './old-source.ts';
 import { saveFencedSource } from './save.ts';
 
@@ -181,6 +181,9 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
       ports: this.#source.clientPorts,
       signal,
     });
+    // The promoted cluster may have been erased since the plan.
+    const target = { plan: this.plan, nextConfig: next.config, signal };
+    await guardPromotedData(this.#host.store.current, target, pending.commonRevision);
     const { dataDir } = next.config;
     await rm(dataDir.path, { recursive: true, force: true });
     await mkdir(dataDir.path, { mode: 0o700 });

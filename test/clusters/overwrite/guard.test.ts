@@ -38,6 +38,24 @@ function adoption(source: Partial<ClusterView>, destination: Partial<ClusterView
   return { kind: 'adoption', pair };
 }
 
+/** The standby had reached term 9. */
+function promotedData(
+  found: Partial<ClusterView>,
+  { isWitnessed = true, hadRecord = false } = {},
+): Evidence {
+  const promotion = { primary: PROMOTED, standby: OLD, term: 9, isWitnessed };
+  return {
+    kind: 'promoted-data',
+    promoted: { ...unseen(PROMOTED), ...found },
+    promotion,
+    hadRecord,
+  };
+}
+
+const CONFIRMED: Partial<ClusterView> = {
+  records: [{ primary: PROMOTED, standby: OLD, epoch: 3, cause: 'confirmation', isOpen: true }],
+};
+
 function seeding(revision: number): Evidence {
   return { kind: 'seeding', revision, sourceRevision: 10, saved: { from: 100, to: 120 } };
 }
@@ -50,6 +68,9 @@ const ALLOWED: Record<string, Evidence> = {
   'the undo of a real promotion': undo({ isRehearsal: false, trace: 'present', isPrimary: true }),
   'a failback after the latest promotion': failback(naming(OLD, 1), naming(PROMOTED, 2)),
   "a failback after an earlier release's promotion": failback({}, {}),
+  "a failback from a backup with the promotion's record": promotedData(naming(PROMOTED, 2)),
+  'a failback from a confirmed cluster with its log': promotedData({ ...CONFIRMED, term: 9 }),
+  'a failback from a cluster that never had a record': promotedData({ term: 9 }),
   'the resync of a standby': { kind: 'resync', isFollowing: true, isPrimary: false },
   'the adoption of a new cluster': adoption({}, {}),
   'the adoption of a former primary': adoption(naming(OLD, 3), naming(PROMOTED, 2)),
@@ -64,6 +85,7 @@ const ALLOWED: Record<string, Evidence> = {
 
 const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
   unproven: {
+    'a failback from an erased and confirmed cluster': promotedData({ ...CONFIRMED, term: 2 }),
     'the adoption of the primary': adoption(naming(OLD, 1), naming(PROMOTED, 2)),
     'the adoption of a primary that has lost its data': adoption(naming(PROMOTED, 2), {}),
     'an adoption that resumes at a silent cluster': {
@@ -75,6 +97,12 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
     'a resync without a checkpoint': { kind: 'resync', isFollowing: false, isPrimary: false },
   },
   outdated: {
+    'a failback from an erased cluster': promotedData({ term: 2 }),
+    'a failback from a cluster whose keys were deleted': promotedData(
+      { term: 9 },
+      { hadRecord: true },
+    ),
+    'a failback from a released standby': promotedData({ term: 9 }, { isWitnessed: false }),
     'an adoption that resumes without its fence': { kind: 'resumed-adoption', isFenced: false },
     'an undo after another seeding': undo({ trace: 'erased' }),
     'an undo that another instance has completed': undo({ trace: 'erased', heldBy: 'this-undo' }),

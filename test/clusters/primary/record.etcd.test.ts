@@ -1,5 +1,6 @@
 // @module-tag ci
 
+import { rm } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
@@ -137,7 +138,9 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
       const { source, standby, syncer, command, decide, standbyId } = pair;
       await command(FAILOVER);
       await syncer.kill();
+      // An earlier release wrote neither.
       await run(standby, `del ${RECORDS}`);
+      await rm(`${syncer.dataDir}/highest-epoch.json`, { force: true });
       syncer.start();
       await syncer.until(({ primary_record }) => primary_record?.cluster_id === standbyId);
 

@@ -10,7 +10,8 @@ import { A, at, B, C, follows, names } from './views.ts';
 
 const MIRROR: ServiceFacts = { isReplica: false, primary: 'source', reversals: 0 };
 const REPLICA: ServiceFacts = { ...MIRROR, isReplica: true };
-const PROMOTED: ServiceFacts = { ...REPLICA, primary: 'destination' };
+const promotion = { primary: B, standby: A, term: 0, isWitnessed: true };
+const PROMOTED: ServiceFacts = { ...REPLICA, primary: 'destination', promotion };
 const clusterIds = { source: A, destination: B };
 
 // biome-ignore format: a table
@@ -27,6 +28,9 @@ test.each<[string, ServiceFacts, ClusterView, ClusterView, string | undefined]>(
   ['an unrelated cluster at the source', { ...REPLICA, reversals: 2, clusterIds }, at(C), unseen(B), undefined],
   ['an unrelated cluster at the destination', { ...PROMOTED, clusterIds }, unseen(A), at(C), undefined],
   ['the known clusters', { ...PROMOTED, clusterIds }, at(A), at(B), 'b, epoch 1, at the destination'],
+  ['an erased cluster', { ...PROMOTED, promotion: { ...promotion, term: 9 } }, at(A), { ...at(B), term: 2 }, undefined],
+  ['a released standby', { ...PROMOTED, promotion: { ...promotion, isWitnessed: false } }, at(A), at(B), undefined],
+  ['a record that was read and is gone', { ...PROMOTED, highestEpoch: 7 }, at(A), at(B), undefined],
   ['a conflict', PROMOTED, at(A, names(A, B, 1)), at(B, names(B, A, 1)), undefined],
 ])('the repair for %s', (_, service, source, destination, expected) => {
   const plan = planRepair({ source, destination }, service);

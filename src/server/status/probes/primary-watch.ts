@@ -11,7 +11,7 @@ import {
   unseen,
   withoutSwitchedSource,
 } from '../../../clusters/primary/decide.ts';
-import { raiseHighestEpoch } from '../../../clusters/primary/highest-epoch.ts';
+import { raiseHighestEpoch, readHighestEpoch } from '../../../clusters/primary/highest-epoch.ts';
 import { type OpenDestination, PairAccess } from '../../../clusters/primary/pair-access.ts';
 import {
   findProblem,
@@ -21,6 +21,7 @@ import {
 } from '../../../clusters/primary/review.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
+import type { Mode } from '../../mode.ts';
 import type { PrimaryStatus } from '../fields/primary-status.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
@@ -31,6 +32,7 @@ interface Service {
   readonly status: () => Status;
   readonly currentConfig: () => Promise<Config>;
   readonly openDestination: OpenDestination | undefined;
+  readonly readPromotion?: Mode['readPromotion'];
 }
 
 /** Reads the primary record for /status, and writes one that an earlier release has left unwritten. */
@@ -82,6 +84,11 @@ export class PrimaryWatch {
       source: unseen(clusterIds.source),
       destination: unseen(clusterIds.destination),
     };
+    const highestEpoch = await readHighestEpoch(this.#context);
+    const promotion =
+      facts.primary === 'destination'
+        ? await this.#service.readPromotion?.(config.dataDir)
+        : undefined;
     const pair = withoutSwitchedSource(await this.#read(this.#access, known, facts, signal));
     if (stageOf(this.#service.status()) !== this.#stage) return;
     if (this.#remembered?.reversals !== facts.reversals) this.#remembered = undefined;
@@ -92,7 +99,9 @@ export class PrimaryWatch {
     const wasRead = before !== undefined && pair[before.primary] !== known[before.primary];
     const isLost = wasRead && hasLost(pair, before);
     // A cluster that has lost the record may have lost data too, so the operator has to confirm it.
-    const repair = isLost ? undefined : planRepair(pair, { ...facts, clusterIds });
+    const repair = isLost
+      ? undefined
+      : planRepair(pair, { ...facts, clusterIds, highestEpoch, promotion });
     if (repair !== undefined) {
       try {
         const { epoch } = await this.#access.write(repair.at, repair.record, signal);
