@@ -23,6 +23,7 @@ export async function listWrites(sample: Sample, ...filters: string[]): Promise<
   return lines
     .map(line => JSON.parse(line))
     .filter(({ type }) => type === 'put' || type === 'delete')
+    .filter(({ key }) => !key.startsWith('__etcd_syncer__/primary/'))
     .map(({ type, timeline, key, value_base64 }) => ({
       timeline,
       key,
