@@ -4,6 +4,7 @@ import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
+import { GrpcProxy } from '../kit/grpc-proxy.ts';
 import { Program } from '../kit/program.ts';
 import { DEAD } from '../mirror/check/fake-member.ts';
 import { headerOf, OrdinaryPair } from '../replica/kit/ordinary-pair.ts';
@@ -107,3 +108,16 @@ test('a cluster that the first start has refused is not expected later', async (
   instance.start([`--dest-endpoints=${pair.b.endpoints},${DEAD}`]);
   await pair.expectReplication(pair.a);
 });
+
+test.each(['mirror', 'replica'])(
+  '%s mode finds the members past a grpc-proxy that is listed first',
+  async mode => {
+    await using pair = await OrdinaryPair.start({ programs });
+    await using proxy = await GrpcProxy.start({ programs, endpoints: pair.a.endpoints });
+    await pair.a.etcdctl(['put', 'key', 'value']);
+    const instance = await pair.createInstance();
+    instance.start([`--mode=${mode}`, `--source-endpoints=${proxy.url},${pair.a.endpoints}`]);
+    await instance.caughtUp();
+    expect(await pair.b.etcdctl(['get', 'key'])).toBe('key\nvalue\n');
+  },
+);

@@ -327,6 +327,9 @@ class JoinRig {
 test("another cluster's URL among the source's endpoints rules out a good verdict", async () => {
   await using pair = await Pair.start(both);
   const { source, destination, syncer } = pair;
+  syncer.start();
+  await syncer.caughtUp();
+  await syncer.kill('SIGTERM');
   syncer.start([`--source-endpoints=${[...source.endpoints, ...destination.endpoints]}`]);
   await syncer.caughtUp();
   await syncer.until(({ verdict }) => verdict?.code === 'CONFIG_INVALID');
@@ -351,6 +354,9 @@ test("an outage does not lead replication to another cluster's URL", async () =>
   await using pair = await Pair.start(both);
   await using other = await EtcdCluster.start({ programs: release });
   const { source, destination, syncer } = pair;
+  syncer.start();
+  await syncer.caughtUp();
+  await syncer.kill('SIGTERM');
   syncer.start([`--dest-endpoints=${[...destination.endpoints, ...other.endpoints]}`]);
   await syncer.caughtUp();
   await syncer.until(({ member_lists }) => member_lists?.destination.endpoints.length === 1);

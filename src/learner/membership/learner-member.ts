@@ -259,10 +259,8 @@ export async function peersOf({
     );
   }
   try {
-    const { members } = await source.memberList();
-    const urls = (members ?? []).flatMap(member =>
-      member.isLearner === true ? [] : (member.peerURLs ?? []),
-    );
+    const { members } = await listMembers(source);
+    const urls = members.flatMap(({ isLearner, peerUrls }) => (isLearner ? [] : peerUrls));
     if (urls.length > 0) return urls;
     throw new SyncerError(
       'CONFIG_INVALID',

@@ -57,12 +57,20 @@ export function addCommand(
   return `etcdctl member add ${name} --learner --peer-urls=${peerUrls.join(',')}${where}`;
 }
 
-/** Lists the members through the client API. */
+/** Lists the members through the client API. A grpc-proxy lists only itself, so it is the last resort. */
 export async function listMembers(
   source: EtcdClient,
   { linearizable = true } = {},
 ): Promise<ClusterView> {
-  const { header, members } = await source.memberList({ linearizable });
+  let { header, members } = await source.memberList({ linearizable });
+  for (
+    let asked = 1;
+    toId(header?.cluster_id) === 0n && asked < source.endpoints.length;
+    asked += 1
+  ) {
+    source.failOver(source.endpoint);
+    ({ header, members } = await source.memberList({ linearizable }));
+  }
   return {
     clusterId: toId(header?.cluster_id),
     members: (members ?? []).map(member => ({
