@@ -232,7 +232,8 @@ export class MirrorInstance implements RoleWork {
   }
 
   #withoutData(cause: SyncerError | undefined): SyncerError {
-    if (this.promoter.isPromoteCommand) return this.#emptyDataDir(errorText(cause));
+    if (this.promoter.isPromoteCommand)
+      return cause?.code === 'DATA_DIR' ? cause : this.#emptyDataDir(errorText(cause));
     const text = `the source has not been reached, and ${this.#context.config.dataDir} has no data to promote from. If the source is down, stop this etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\``;
     return this.#direction.unstartedFailback ?? new SyncerError('DATA_DIR', text);
   }

@@ -71,7 +71,8 @@ function objectionToUndo(evidence: UndoEvidence): Objection | undefined {
   if (mark === 'other-rehearsal') return outdated('the standby is in a later rehearsal');
   if (mark === 'other-promotion' || (isPrimary && (isRehearsal || trace === 'erased')))
     return primary(`the standby has been promoted again since that ${name}, and is the primary`);
-  if (trace === 'erased') return outdated(`the standby has been seeded again since that ${name}`);
+  if (trace === 'erased')
+    return outdated(`the standby has been erased or seeded again since that ${name}`);
   if (trace === 'present' || heldBy === 'this-undo') return undefined;
   return unproven(`the standby does not prove that it still holds that ${name}'s data`);
 }

@@ -223,12 +223,12 @@ export class ReplicaPromotion implements Promotion {
       this.#step = 'ending replication';
       await standby.transferLeadership(until);
       await this.#countMissed();
+      this.#extraWarnings.push(...(await standby.checkAnnouncement()));
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
       const next = standby.isRehearsal ? 'a rehearsal has begun' : 'switch clients to it now';
       logger.info({ seconds: this.#seconds }, `the standby has its own leader; ${next}`);
       const checking = this.#checkAlarm(until);
-      this.#extraWarnings.push(...(await standby.checkAnnouncement()));
       await this.#verifySkip();
       if (standby.isRehearsal) await this.#openRehearsal(isResumed);
       else this.#learnerOutcome = await this.#removeLearner(removalTimeoutMs, until);

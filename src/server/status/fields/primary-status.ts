@@ -20,5 +20,6 @@ export function describePrimary({
   conflict,
 }: PrimaryStatus): string {
   if (conflict !== undefined) return `CONFLICT: ${conflict}`;
+  if (epoch === undefined) return 'MISSING';
   return `cluster ${cluster_id}, epoch ${epoch} (${cause}), ${open ? 'open' : 'CLOSED'} to clients`;
 }

@@ -204,7 +204,9 @@ function describeInherited({ promotion, replicated_at, caught_up_at }: Status): 
     return "Replication has ended. The new primary has all of the old one's writes until the promotion.";
   // A failover without the source applies what earlier processes, or a rehearsal, had received.
   const hasAppliedAll = promotion?.source_answers === false && !promotion.promoted_before;
-  const until = (hasAppliedAll ? caught_up_at : undefined) ?? replicated_at;
+  // Until it is removed, the learner may catch up with a source that has returned.
+  const isEarlier = Date.parse(caught_up_at ?? '') <= Date.parse(promotion?.promoted_at ?? '');
+  const until = hasAppliedAll && isEarlier ? caught_up_at : replicated_at;
   if (until !== undefined)
     return `Replication has ended. The new primary has the old one's writes until ${until}, and may lack later ones.`;
   return sentences(
