@@ -1,7 +1,9 @@
+import { existsSync } from 'node:fs';
 import type { SyncerError } from '../../base/errors/errors.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Context } from '../../config/context.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { identityOf } from '../../storage/data-dir/identity.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import { findLearner, type LearnerMembership } from './learner-member.ts';
@@ -38,7 +40,7 @@ export async function acquireLearner(
   const storedIdentity = await config.dataDir.identity.read();
   if (config.join && storedIdentity !== undefined)
     await refuseIfLeft(config.dataDir, storedIdentity.memberId);
-  const isFailback = (await config.dataDir.standbySaved.read()) !== undefined;
+  const isFailback = followsFailback(config.dataDir);
   const options = {
     http: source.http,
     source: source.client,
@@ -87,4 +89,9 @@ export async function acquireLearner(
   }
   await config.dataDir.identity.write(identityOf(membership));
   return membership;
+}
+
+/** After a failback in either mode, the primary is unprotected until it has a learner. */
+export function followsFailback({ standbySaved, direction }: DataDir): boolean {
+  return [standbySaved, direction].some(({ path }) => existsSync(path));
 }

@@ -2,6 +2,7 @@ import { errorText, SyncerError } from '../../../base/errors/errors.ts';
 import { retry } from '../../../base/util/retry.ts';
 import type { Context } from '../../../config/context.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
+import { followsFailback } from '../../../learner/membership/acquire-learner.ts';
 import type { LearnerMembership } from '../../../learner/membership/learner-member.ts';
 import { promotedLearnerError } from '../../../learner/membership/learner-promoted.ts';
 import type { SourceAccess } from '../../../learner/membership/source-access.ts';
@@ -126,6 +127,7 @@ export class SharedLearnerPeriod {
         isUrgent: options.isUrgent || hasWaited,
         onWait,
         beforeAdding: options.checkReady,
+        isReplacement: followsFailback(config.dataDir),
         explainPromoted: memberId => promotedLearnerError(config, client, memberId),
         signal: options.signal,
       });

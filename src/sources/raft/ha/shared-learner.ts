@@ -114,7 +114,8 @@ export async function acquireSharedLearner(options: SharedLearnerOptions): Promi
     await saveRecord(options, { ...(record ?? { ...newRecord, memberId: 0n }), peerUrls });
   }
   for (const id of plan.remove) await removeStaleLearner(options, id);
-  const isReplacement = plan.remove.length > 0 || (record?.memberId ?? 0n) !== 0n;
+  const isReplacement =
+    options.isReplacement || plan.remove.length > 0 || (record?.memberId ?? 0n) !== 0n;
   const memberId = plan.keep ?? (await addSharedLearner({ ...options, isReplacement }, peerUrls));
   await saveRecord(options, { ...newRecord, memberId });
   logger.info({ member_id: memberId.toString(16), is_new: isNew }, 'acquired the shared learner');
