@@ -18,6 +18,7 @@ import { PromotionQueue } from './promotion/queue.ts';
 import { promotionRoutes } from './promotion/routes.ts';
 import { buildStatus, withConfiguration } from './status/build-status.ts';
 import { exportMetrics } from './status/export-metrics.ts';
+import { afterConfirmation } from './status/fields/primary-status.ts';
 import { isRehearsalOpen } from './status/fields/rehearsal-status.ts';
 import { timeOf } from './status/figures.ts';
 import { overviewOf } from './status/overview/overview.ts';
@@ -210,13 +211,14 @@ export class Server<M extends Mode = Mode> {
     const history = this.#context.history?.status;
     const dns = resolver.problems;
     const { mismatch } = this.#endpoints;
+    const primary_record = this.#primary.statusIn({ ...common, ...(promotion && { promotion }) });
     const facts = {
       ...withConfiguration(common, config),
       ...(dns.length > 0 && { dns }),
       ...(history && { history }),
-      ...(promotion && { promotion }),
+      ...(promotion && { promotion: afterConfirmation(promotion, primary_record) }),
       ...(mismatch !== undefined && { config_error: mismatch }),
-      primary_record: this.#primary.statusIn({ ...common, ...(promotion && { promotion }) }),
+      primary_record,
       workspace: this.#workspace.status,
     };
     const failover = failoverOf(facts, this.#activeAnswer.status ?? this.mode.failover);

@@ -179,6 +179,8 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
         ]);
         expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
         await runSuggestion(output);
+        if (syncer.isRunning)
+          await syncer.until(({ promotion }) => !JSON.stringify(promotion).includes('is closed'));
 
         await run(standby, ...WITH_READER);
         expect(await decideAt(standby, 'reader')).toMatchObject({

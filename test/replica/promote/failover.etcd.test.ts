@@ -62,9 +62,10 @@ async function watchAll({ members }: ReplicaPair, options: Partial<IOptions> = {
 
 async function expectServing(pair: ReplicaPair): Promise<void> {
   await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
-  expect(await pair.ctl(['get', '', '--prefix'])).toMatch(
-    /^__etcd_syncer__\/primary\/.*\n.*\na\n1\nb\n2\n$/,
-  );
+  // After a CORRUPT alarm, the service has to write the record again.
+  await expect
+    .poll(() => pair.ctl(['get', '', '--prefix']))
+    .toMatch(/^__etcd_syncer__\/primary\/.*\n.*\na\n1\nb\n2\n$/);
   expect(await pair.ctl(['lease', 'list'])).toContain('found 1 leases');
   const listed = (await pair.ctl(['member', 'list'])).trim().split('\n');
   expect(listed).toHaveLength(pair.members.length);

@@ -1,4 +1,5 @@
-import type { PrimaryRecord } from '../../../clusters/primary/record.ts';
+import { CLOSED, type PrimaryRecord } from '../../../clusters/primary/record.ts';
+import type { PromotionStatus } from '../../promotion/types.ts';
 
 /** The winning primary record. A conflict has only `open`, `conflict` and `problem`. */
 export interface PrimaryStatus {
@@ -22,4 +23,18 @@ export function describePrimary({
   if (conflict !== undefined) return `CONFLICT: ${conflict}`;
   if (epoch === undefined) return 'MISSING';
   return `cluster ${cluster_id}, epoch ${epoch} (${cause}), ${open ? 'open' : 'CLOSED'} to clients`;
+}
+
+/** Drops a promotion's warning about its closed record, once the operator has confirmed the primary. */
+export function afterConfirmation(
+  promotion: PromotionStatus,
+  record: PrimaryStatus | undefined,
+): PromotionStatus {
+  const { cause, epoch = 0 } = record ?? {};
+  const isConfirmed = cause === 'confirmation' && epoch > Date.parse(promotion.promoted_at ?? '');
+  if (!isConfirmed) return promotion;
+  return {
+    ...promotion,
+    warnings: promotion.warnings.filter(({ text }) => !text.includes(CLOSED)),
+  };
 }
