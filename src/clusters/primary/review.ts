@@ -1,5 +1,6 @@
 import {
   type Claim,
+  type ClusterView,
   decidePrimary,
   otherSide,
   type PairSide,
@@ -61,8 +62,12 @@ function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined 
   if (found === undefined) {
     // A promoted mirror derives its record from the checkpoint, when it resumes the promotion.
     const isDue = side === 'source' ? reversals > 0 : isReplica;
-    const epoch = reversals + Number(side === 'destination');
-    return isDue ? { at: side, record: { ...record, epoch } } : undefined;
+    if (!isDue) return undefined;
+    // A rebuilt standby has a new ID, and so the pair has a new key.
+    const former = side === 'source' ? latestOwnRecord(pair.source) : undefined;
+    if (former?.primary === primary)
+      return { at: side, record: { ...record, epoch: former.epoch + 1, isOpen: former.isOpen } };
+    return { at: side, record: { ...record, epoch: reversals + Number(side === 'destination') } };
   }
   // The promoted replica still has the record that it had received as a standby.
   if (isReplica && side === 'destination' && named === 'source') {
@@ -72,6 +77,13 @@ function findMissing(pair: PairView, service: ServiceFacts): Repair | undefined 
   const isStandbyAgain = named === 'destination' && standbyState(pair, named) === 'following';
   if (isReplica || !isStandbyAgain) return undefined;
   return { at: named, record: { ...record, epoch: found.epoch + 1, isAtStandby: true } };
+}
+
+function latestOwnRecord({ clusterId, records }: ClusterView): PrimaryRecord | undefined {
+  const own = records.filter(
+    ({ primary, standby }) => primary === clusterId || standby === clusterId,
+  );
+  return own.sort((a, b) => b.epoch - a.epoch)[0];
 }
 
 /** True if both clusters have only older records than one that was read before. */

@@ -31,6 +31,8 @@ test.each<[string, ServiceFacts, ClusterView, ClusterView, string | undefined]>(
   ['an erased cluster', { ...PROMOTED, promotion: { ...promotion, term: 9 } }, at(A), { ...at(B), term: 2 }, undefined],
   ['a released standby', { ...PROMOTED, promotion: { ...promotion, isWitnessed: false } }, at(A), at(B), undefined],
   ['a record that was read and is gone', { ...PROMOTED, highestEpoch: 7 }, at(A), at(B), undefined],
+  ['a rebuilt standby', { ...REPLICA, reversals: 1, highestEpoch: 7 }, at(B, names(B, A, 7)), unseen(C), 'b, epoch 8, at the source'],
+  ['a rebuilt standby of a restored primary', { ...REPLICA, reversals: 3, highestEpoch: 7 }, at(B, names(B, A, 5)), unseen(C), undefined],
   ['a conflict', PROMOTED, at(A, names(A, B, 1)), at(B, names(B, A, 1)), undefined],
 ])('the repair for %s', (_, service, source, destination, expected) => {
   const plan = planRepair({ source, destination }, service);
