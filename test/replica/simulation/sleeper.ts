@@ -65,7 +65,10 @@ export async function sleepThroughOperations(
   await world.sleep(ALONE_MS);
   assert(hasKey(primary, key), `${sleeper.name} has rolled the primary back`);
   await writeAt(stage, primary);
-  if (point === 'rehearsal' || point.endsWith('undo'))
+  // A standby with the virtual members of a known undo does not show whether its seeding has ended.
+  // Repeating that undo costs only a snapshot.
+  const mayBeUnfinished = last === 'replication' && status?.undo?.step === 'seeding';
+  if ((point === 'rehearsal' || point.endsWith('undo')) && !mayBeUnfinished)
     assert(status?.phase !== 'rehearsing', `${sleeper.name} reports a rehearsal that has ended`);
   setAbsent(other, false);
   await world.sleep(CATCH_UP_MS);
