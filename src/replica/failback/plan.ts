@@ -290,7 +290,7 @@ function revisionProblems(
 ): readonly (string | false)[] {
   return [
     (given ?? stored) === undefined &&
-      'the promotion did not store the last revision that the standby received: pass --common-revision with the `revision` from the report of `promote`, or with 0 to list every change that the old source still has',
+      'this data directory lacks the last revision that the standby received: under --ha, run this command on another instance. Otherwise pass --common-revision with the `revision` from the report of `promote`, or with 0 to list every change that the old source still has',
     given !== undefined &&
       stored !== undefined &&
       given > stored &&

@@ -27,8 +27,9 @@ export async function attempt(
 ): Promise<Attempt> {
   const { instance } = await world.eventually('an instance to respond', async () => {
     const views = await world.observe();
-    // An instance that lost its disk refuses a failback, and points to the others.
-    const wasRefused = world.episode.operation?.command.stderr.includes('on another instance');
+    // An instance that lost its disk, or missed the promotion, refuses a failback, and points to the others.
+    const { stdout = '', stderr = '' } = world.episode.operation?.command ?? {};
+    const wasRefused = (stdout + stderr).includes('on another instance');
     const active = views.at(wasRefused ? -1 : 0);
     ok(active, 'none does');
     return active;
