@@ -3,8 +3,8 @@ import { SyncerError } from '../../src/base/errors/errors.ts';
 import { followFailback } from '../../src/cli/failback/follow.ts';
 import { follow, type Polling, stepPrinter } from '../../src/cli/service/follow.ts';
 import type { RunningSyncer } from '../../src/server/admin-client.ts';
-import type { Status } from '../../src/server/status/status.ts';
 import type { FailbackStatus } from '../../src/server/status/fields/switchover-status.ts';
+import type { Status } from '../../src/server/status/status.ts';
 import { useFakeClock } from '../kit/clock.ts';
 import { FOLLOWING } from '../server/status/example-status.ts';
 

@@ -2,9 +2,9 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path';
 import { Command } from 'commander';
 import { expect, test } from 'vitest';
+import { resetCommand } from '../../src/cli/maintain/reset.ts';
 import { normalizeArgs } from '../../src/cli/options/normalize-args.ts';
 import { summaryOf } from '../../src/cli/setup/preflight.ts';
-import { resetCommand } from '../../src/cli/maintain/reset.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { describeCount, describeProgress } from '../../src/server/status/fields/phase.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';

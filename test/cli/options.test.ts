@@ -1,9 +1,9 @@
 import { Command, CommanderError } from 'commander';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { addOptions, configOf } from '../../src/cli/options/command-options.ts';
 import { COMMAND_GROUPS, COMMANDS } from '../../src/cli/commands.ts';
-import { configCommand } from '../../src/cli/setup/config.ts';
 import { liftCommand } from '../../src/cli/maintain/lift.ts';
+import { addOptions, configOf } from '../../src/cli/options/command-options.ts';
+import { configCommand } from '../../src/cli/setup/config.ts';
 import { runCommand } from '../../src/cli/setup/run.ts';
 import { OPTIONS } from '../../src/config/options.ts';
 import { OPTIONS_OF_COMMAND } from '../../src/config/suggestions.ts';

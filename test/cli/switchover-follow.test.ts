@@ -1,10 +1,10 @@
 import { PassThrough } from 'node:stream';
 import { expect, test } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
-import { confirm } from '../../src/cli/terminal/confirm.ts';
 import { followSwitchover } from '../../src/cli/switchover/follow.ts';
-import type { Status } from '../../src/server/status/status.ts';
+import { confirm } from '../../src/cli/terminal/confirm.ts';
 import type { SwitchoverAttempt } from '../../src/server/status/fields/switchover-status.ts';
+import type { Status } from '../../src/server/status/status.ts';
 import { FOLLOWING } from '../server/status/example-status.ts';
 
 const DOWN = new SyncerError('STATUS_UNREACHABLE', 'connection refused');

@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { Metrics } from '../../src/base/metrics.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
-import { conditionsOf } from '../../src/server/status/verdict/conditions.ts';
 import { exportMetrics } from '../../src/server/status/export-metrics.ts';
-import { hasLostSource } from '../../src/server/status/figures.ts';
 import type { OldSourceStatus } from '../../src/server/status/fields/old-source-status.ts';
+import { hasLostSource } from '../../src/server/status/figures.ts';
 import type { Condition, ConditionName, Status } from '../../src/server/status/status.ts';
 import { formatStatus } from '../../src/server/status/text/status-text.ts';
+import { conditionsOf } from '../../src/server/status/verdict/conditions.ts';
 import { VerdictTracker } from '../../src/server/status/verdict/verdict.ts';
 import { FOLLOWING as MIRROR } from './status/example-status.ts';
 

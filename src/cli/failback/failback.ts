@@ -2,27 +2,27 @@ import { type Command, Option } from 'commander';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { FAILBACK_PATHS } from '../../replica/failback/routes.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import { hasFailedBack, hasOutcome } from '../../server/status/text/failback-text.ts';
-import type { Status } from '../../server/status/status.ts';
 import type {
   FailbackCheck,
   FailbackStatus,
 } from '../../server/status/fields/switchover-status.ts';
-import { printResult, stderrLogger } from '../terminal/command-io.ts';
+import type { Status } from '../../server/status/status.ts';
+import { hasFailedBack, hasOutcome } from '../../server/status/text/failback-text.ts';
+import { fetchStatus } from '../inspect/status.ts';
 import { addOptions, configOf, parseCount, settingsOf } from '../options/command-options.ts';
-import { confirm } from '../terminal/confirm.ts';
-import { followFailback } from './follow.ts';
-import { type FailbackFlags, failBackMirror } from './mirror.ts';
-import { endText, planText } from './report.ts';
 import { adviseStart, isMirror, readService } from '../service/running-service.ts';
 import { findSimultaneous } from '../service/simultaneous.ts';
-import { fetchStatus } from '../inspect/status.ts';
 import {
   describeActiveInstance,
   givenOptions,
   openTarget,
   verifyTarget,
 } from '../service/target.ts';
+import { printResult, stderrLogger } from '../terminal/command-io.ts';
+import { confirm } from '../terminal/confirm.ts';
+import { followFailback } from './follow.ts';
+import { type FailbackFlags, failBackMirror } from './mirror.ts';
+import { endText, planText } from './report.ts';
 
 /*
  * The `failback` command. In replica mode, the running etcd-syncer does the work, so a failback

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import { describeFailbackStep, hasOutcome } from '../../server/status/text/failback-text.ts';
 import type { FailbackStatus } from '../../server/status/fields/switchover-status.ts';
+import { describeFailbackStep, hasOutcome } from '../../server/status/text/failback-text.ts';
 import { follow, type Output, type Polling, stepPrinter } from '../service/follow.ts';
 
 const POLLING: Polling = {

@@ -5,8 +5,8 @@ import { printable } from '../../base/util/printable.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { ListedEntry, ListItem } from '../../history/list.ts';
 import type { KeyWrite } from '../../history/replay/replay.ts';
-import { describeUncertainty } from './input.ts';
 import { quoteReadable } from '../terminal/readable.ts';
+import { describeUncertainty } from './input.ts';
 
 const CANDIDATES_SHOWN = 10;
 

@@ -9,8 +9,8 @@ import type { Timeline } from '../../history/replay/timeline.ts';
 import { ALWAYS, type Interval, type Selection } from '../../history/selection.ts';
 import type { TimeMark } from '../../history/store/time-marks.ts';
 import { compactedBetween } from '../../history/undo/span.ts';
-import { describeUncertainty } from './input.ts';
 import { quoteReadable, readableJson, requoteReadable } from '../terminal/readable.ts';
+import { describeUncertainty } from './input.ts';
 
 const KEYS_PER_ENTRY = 10;
 const COMPACTED = ", because of a compaction. A member's WAL may have the rest: see --from-wal";

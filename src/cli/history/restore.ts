@@ -7,13 +7,13 @@ import type { Target } from '../../history/replay/target.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import { ENDED_LEASE_TTL, type Restored, restore } from '../../history/restore/restore.ts';
 import { requireCreatable } from '../../storage/snapshot/new-file.ts';
-import { printResult } from '../terminal/command-io.ts';
 import { addOptions, parseCount } from '../options/command-options.ts';
+import { printResult } from '../terminal/command-io.ts';
+import { parseMembers, restoreCommands, type StandbyMember } from '../terminal/shell-commands.ts';
 import { addInputFlags, type InputFlags } from './flags.ts';
 import { describeUncertainty, type HistoryInput, warnOfLaterWrites, withHistory } from './input.ts';
-import { clusterIdOf, describeArrival, timeFields } from './report.ts';
 import { parseTime } from './parse-time.ts';
-import { parseMembers, restoreCommands, type StandbyMember } from '../terminal/shell-commands.ts';
+import { clusterIdOf, describeArrival, timeFields } from './report.ts';
 
 /** Revisions to skip beyond the history's highest, for writes that it has missed. */
 const REVISION_MARGIN = 1_000_000_000;

@@ -9,8 +9,8 @@ import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
 import type { Terminal } from '../../server/status/text/text-layout.ts';
-import { findRunning, printResult } from '../terminal/command-io.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
+import { findRunning, printResult } from '../terminal/command-io.ts';
 import { drawPage } from '../terminal/screen.ts';
 
 const CLEAR_ALL = '\u001b[2J';

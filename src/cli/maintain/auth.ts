@@ -4,9 +4,9 @@ import { printable } from '../../base/util/printable.ts';
 import { HELD_AUTH_PATHS } from '../../mirror/ha/held-auth-routes.ts';
 import { HeldAuthFiles, type HeldAuthRecord } from '../../mirror/writer/auth/held-auth.ts';
 import { openSocket, type RunningSyncer } from '../../server/admin-client.ts';
+import { addOptions, configOf } from '../options/command-options.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
-import { addOptions, configOf } from '../options/command-options.ts';
 
 const EXAMPLES = `
 Examples:

@@ -1,7 +1,7 @@
 import { Argument, type Command } from 'commander';
 import { LOG_LEVELS } from '../../server/http/log-level-routes.ts';
-import { findRunning } from '../terminal/command-io.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
+import { findRunning } from '../terminal/command-io.ts';
 
 const EXAMPLES = `
 Examples:

@@ -3,8 +3,8 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { contextOf } from '../../config/context.ts';
 import { type ReleaseReport, releaseSource } from '../../replica/recovery/release.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
+import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 
 const EXAMPLES = `

@@ -16,9 +16,9 @@ import { PACKAGED_CONFIG } from '../../config/systemd.ts';
 import { LOCAL_CONFIG } from '../../pair/find/candidates.ts';
 import { findOptions } from '../../pair/find/find-options.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
+import { completeCommandsWith } from '../terminal/runnable.ts';
 import { effectOf } from './effects.ts';
 import { configureOptionHelp } from './option-help.ts';
-import { completeCommandsWith } from '../terminal/runnable.ts';
 
 /**
  * Adds the shared options (the "option table" in config/options.ts) to a command. Every command

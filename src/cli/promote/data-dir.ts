@@ -11,11 +11,11 @@ import {
 } from '../../server/promotion/types.ts';
 import { Server } from '../../server/server.ts';
 import { completeConfig } from '../options/load-config.ts';
-import type { PromotionMethod } from './fence.ts';
-import { statusToReport } from './report.ts';
-import { PromotionPrinter } from './promotion-printer.ts';
-import { sourceOf } from '../sources.ts';
 import { describeActiveInstance } from '../service/target.ts';
+import { sourceOf } from '../sources.ts';
+import type { PromotionMethod } from './fence.ts';
+import { PromotionPrinter } from './promotion-printer.ts';
+import { statusToReport } from './report.ts';
 
 const POLL_MS = 50;
 

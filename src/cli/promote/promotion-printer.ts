@@ -3,9 +3,9 @@ import { printable } from '../../base/util/printable.ts';
 import { formatSeconds } from '../../base/util/units.ts';
 import type { LeaseCounts, PromotionStatus } from '../../server/promotion/types.ts';
 import { describeStepProgress, type StepProgress } from '../../server/promotion/types.ts';
-import { completionText, interimText } from './report.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { drawLine, type Screen } from '../terminal/screen.ts';
+import { completionText, interimText } from './report.ts';
 
 /** Interval between log lines about the progress of one step. */
 const PROGRESS_MS = 2_000;

@@ -1,9 +1,9 @@
 import { printable } from '../../base/util/printable.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { runnable } from '../terminal/runnable.ts';
 import type { PromotionMethod } from './fence.ts';
 import { destinationText } from './report.ts';
-import { runnable } from '../terminal/runnable.ts';
 
 /** Shows the plan of a rehearsal, asks, and starts it. It never fences the source. */
 export async function rehearse(

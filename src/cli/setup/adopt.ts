@@ -7,10 +7,10 @@ import type { Config } from '../../config/options.ts';
 import { startCommand } from '../../config/systemd.ts';
 import type { AdoptRequest } from '../../replica/core/adoption-guards.ts';
 import { type AdoptReport, adoptDestination } from '../../replica/setup/adopt.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
-import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
-import { confirm } from '../terminal/confirm.ts';
 import { modeOf } from '../modes.ts';
+import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
+import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import { confirm } from '../terminal/confirm.ts';
 
 const EXAMPLES = `
 Examples:

@@ -11,9 +11,9 @@ import { isBareNumber } from '../../config/values.ts';
 import { configWarnings, optionWarnings } from '../../config/warnings.ts';
 import { httpOptionsOf } from '../../server/admin-client.ts';
 import { readToken } from '../../server/http/admin-auth.ts';
-import { printResult } from '../terminal/command-io.ts';
-import { addOptions, settingsOf } from '../options/command-options.ts';
 import { modeOf } from '../modes.ts';
+import { addOptions, settingsOf } from '../options/command-options.ts';
+import { printResult } from '../terminal/command-io.ts';
 
 /** Longer values push their origin to the right instead of widening every line. */
 const MAX_VALUE_WIDTH = 40;

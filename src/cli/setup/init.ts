@@ -15,13 +15,13 @@ import type { Outcome } from '../../init/init.ts';
 import type { Cluster } from '../../init/plan.ts';
 import { type InitFlags, SIDE_NAMES, SIDES } from '../../init/request.ts';
 import { LOCAL_CONFIG } from '../../pair/find/candidates.ts';
-import { printLines, stderrLogger } from '../terminal/command-io.ts';
-import { addOptions } from '../options/command-options.ts';
-import { withAnswers } from './init-questions.ts';
-import { completeConfig } from '../options/load-config.ts';
 import { modeOf } from '../modes.ts';
-import { printFinding, runChecks } from './preflight.ts';
+import { addOptions } from '../options/command-options.ts';
+import { completeConfig } from '../options/load-config.ts';
+import { printLines, stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
+import { withAnswers } from './init-questions.ts';
+import { printFinding, runChecks } from './preflight.ts';
 
 const EXIT_NOT_READY = 3;
 const START_SERVICE = 'systemctl daemon-reload && systemctl enable --now etcd-syncer';

@@ -2,10 +2,10 @@ import type { Logger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
 import type { Config } from '../../config/options.ts';
 import { NewStandby, type NewStandbyReport } from '../../mirror/bootstrap/new-standby.ts';
+import { sourceOf } from '../sources.ts';
 import { printResult, stopOnSignal } from '../terminal/command-io.ts';
 import { ProgressBar } from '../terminal/progress-bar.ts';
 import { restoreCommands, runCommandOf, type StandbyMember } from '../terminal/shell-commands.ts';
-import { sourceOf } from '../sources.ts';
 
 export interface StandbyFlags {
   readonly snapshot?: string;

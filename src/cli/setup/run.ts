@@ -10,11 +10,11 @@ import { completeCommands } from '../../config/suggestions.ts';
 import { configWarnings } from '../../config/warnings.ts';
 import { announceService } from '../../pair/find/service-list.ts';
 import { Server } from '../../server/server.ts';
+import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
-import { logPreflight } from './log-preflight.ts';
-import { modeOf } from '../modes.ts';
 import { chosenConfiguration } from '../options/option-help.ts';
+import { logPreflight } from './log-preflight.ts';
 
 const EXAMPLES: Readonly<Record<Configuration, string>> = {
   raft: `--join --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379 \\

@@ -8,8 +8,8 @@ import {
   ROLLBACK_SUSPENDED,
 } from '../../server/status/text/switchover-text.ts';
 import { follow, type Output, type Polling, stepPrinter } from '../service/follow.ts';
-import type { SwitchoverEnd } from './report.ts';
 import { describeActiveInstance } from '../service/target.ts';
+import type { SwitchoverEnd } from './report.ts';
 
 const POLLING: Polling = {
   intervalMs: 100,

@@ -2,27 +2,27 @@ import { type Command, Option } from 'commander';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { SWITCHOVER_PATHS } from '../../replica/switchover/routes.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import type { Status } from '../../server/status/status.ts';
 import type {
   SwitchoverCheck,
   SwitchoverStatus,
 } from '../../server/status/fields/switchover-status.ts';
+import type { Status } from '../../server/status/status.ts';
 import {
   type ActiveSwitchover,
   activeSwitchover,
 } from '../../server/status/text/switchover-text.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
-import { confirm } from '../terminal/confirm.ts';
 import { findSimultaneous } from '../service/simultaneous.ts';
-import { type Followed, followSwitchover } from './follow.ts';
-import { endText, planText, type SwitchoverEnd } from './report.ts';
 import {
   describeActiveInstance,
   givenOptions,
   openTarget,
   verifyTarget,
 } from '../service/target.ts';
+import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import { confirm } from '../terminal/confirm.ts';
+import { type Followed, followSwitchover } from './follow.ts';
+import { endText, planText, type SwitchoverEnd } from './report.ts';
 
 /*
  * The `switchover` command. The running etcd-syncer does the work, so a switchover continues if

@@ -26,8 +26,8 @@ import {
   plannedSide,
   retiredAfter,
   roleAfter,
-  type Side,
   SIDES,
+  type Side,
   urlsOf,
 } from '../records/known-clusters.ts';
 import type { SwitchoverRecord } from '../records/switchover-record.ts';

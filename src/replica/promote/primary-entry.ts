@@ -6,8 +6,8 @@ import {
   describeClosed,
   encodePrimaryRecord,
   nextEpoch,
-  primaryKey,
   type PrimaryRecord,
+  primaryKey,
   type Roles,
 } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';

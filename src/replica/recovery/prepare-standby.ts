@@ -25,12 +25,12 @@ import {
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { readRevisionAfter } from '../promote/standby-revision.ts';
+import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
 import { WatchReset } from '../seeding/watch-reset.ts';
 import { Setback } from './attempts.ts';
 import type { InterimLeader } from './interim-leader.ts';
 import { namesOf, sourceIn, votersIn } from './members.ts';
-import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 
 export interface PreparationOptions {
   readonly leader: InterimLeader;

@@ -1,14 +1,14 @@
 import type { Metrics } from '../../base/metrics.ts';
 import type { Outcome } from '../../base/model/changes.ts';
 import { COMMIT, VERSION } from '../../base/version.ts';
-import { hasOutcome } from './text/failback-text.ts';
-import { figureFilter, isConnected, POSITIONS } from './figures.ts';
 import type { HaStatus } from './fields/ha-status.ts';
 import { ROLES } from './fields/ha-status.ts';
 import { OLD_SOURCE_STATES, type OldSourceStatus } from './fields/old-source-status.ts';
 import { PHASES } from './fields/phase.ts';
-import type { Status } from './status.ts';
 import type { SwitchoverStatus } from './fields/switchover-status.ts';
+import { figureFilter, isConnected, POSITIONS } from './figures.ts';
+import type { Status } from './status.ts';
+import { hasOutcome } from './text/failback-text.ts';
 import { activeSwitchover, SWITCHOVER_STEPS } from './text/switchover-text.ts';
 
 const OUTCOMES: readonly Outcome['kind'][] = ['applied', 'refused', 'none', 'ambiguous'];

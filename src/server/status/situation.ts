@@ -1,6 +1,6 @@
-import { hasOutcome } from './text/failback-text.ts';
 import { isRehearsalOpen } from './fields/rehearsal-status.ts';
 import type { Status } from './status.ts';
+import { hasOutcome } from './text/failback-text.ts';
 import { activeSwitchover } from './text/switchover-text.ts';
 
 /**

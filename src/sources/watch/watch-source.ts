@@ -12,7 +12,6 @@ import type {
   SourceStream,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
-import { PolledProgress } from '../../server/status/progress/polled-progress.ts';
 import type {
   Backlog,
   SourceProgress,
@@ -23,6 +22,7 @@ import {
   type SourceStatus,
   singlePeer,
 } from '../../server/status/fields/source-status.ts';
+import { PolledProgress } from '../../server/status/progress/polled-progress.ts';
 import { evaluateRevision } from './entry-codec.ts';
 import type { RevisionEntry } from './entry-log.ts';
 import { LeaseAuthPoller } from './lease-auth-poller.ts';

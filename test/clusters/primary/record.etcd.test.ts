@@ -8,8 +8,8 @@ import { connectToMember } from '../../../src/clusters/member-client.ts';
 import { decidePrimary, unseen } from '../../../src/clusters/primary/decide.ts';
 import { readClusterView } from '../../../src/clusters/primary/read.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
-import { Program } from '../../kit/program.ts';
 import { longTest } from '../../kit/long.ts';
+import { Program } from '../../kit/program.ts';
 import { REHEARSE, revisionOf, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
 
 const PREFIX = '__etcd_syncer__/';

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { hasFailedBack } from '../../../src/server/status/text/failback-text.ts';
-import type { Status } from '../../../src/server/status/status.ts';
 import type { FailbackStatus } from '../../../src/server/status/fields/switchover-status.ts';
+import type { Status } from '../../../src/server/status/status.ts';
+import { hasFailedBack } from '../../../src/server/status/text/failback-text.ts';
 import { FOLLOWING } from './example-status.ts';
 
 test.each<[string, boolean, Partial<FailbackStatus>, Partial<Status>]>([

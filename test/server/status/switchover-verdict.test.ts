@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { formatStatus } from '../../../src/server/status/text/status-text.ts';
 import type { SwitchoverAttempt } from '../../../src/server/status/fields/switchover-status.ts';
+import { formatStatus } from '../../../src/server/status/text/status-text.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
 import { FOLLOWING } from './example-status.ts';
 

@@ -1,9 +1,9 @@
-import { configurationIn, hasLearner, hasLostSource } from '../figures.ts';
 import type { ListedMember, MemberList } from '../fields/member-list.ts';
 import { OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
-import type { ClusterOverview, ClusterSide, MemberOverview } from './types.ts';
+import { configurationIn, hasLearner, hasLostSource } from '../figures.ts';
 import type { Situation } from '../situation.ts';
 import type { Status } from '../status.ts';
+import type { ClusterOverview, ClusterSide, MemberOverview } from './types.ts';
 
 /* Merges the polled member lists with what replication knows of the members, which is newer. Pure. */
 

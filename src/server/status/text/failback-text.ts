@@ -1,5 +1,5 @@
-import type { Status } from '../status.ts';
 import type { FailbackStatus } from '../fields/switchover-status.ts';
+import type { Status } from '../status.ts';
 
 const STEPS: Readonly<Record<FailbackStatus['step'], string>> = {
   adopting: 'adding virtual members to the old source',

@@ -2,7 +2,12 @@ import { formatBytes, formatCount, formatEntries } from '../../../base/util/unit
 import { describeHistory } from '../../../history/record/status.ts';
 import { describeStep, describeStepProgress, type PromotionStatus } from '../../promotion/types.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
+import type { HaStatus } from '../fields/ha-status.ts';
+import { describeOldSource } from '../fields/old-source-status.ts';
+import { describeProgress } from '../fields/phase.ts';
 import { describePrimary } from '../fields/primary-status.ts';
+import { describeRehearsal } from '../fields/rehearsal-status.ts';
+import type { PublishStatus, WatchStatus, ZooKeeperStatus } from '../fields/source-status.ts';
 import {
   figureFilter,
   hasLearner,
@@ -11,8 +16,9 @@ import {
   isSilent,
   POSITIONS,
 } from '../figures.ts';
-import type { HaStatus } from '../fields/ha-status.ts';
-import { describeOldSource } from '../fields/old-source-status.ts';
+import { fallbackPaths } from '../paths.ts';
+import type { CheckStatus, Status } from '../status.ts';
+import { describeSnapshot } from '../verdict/verdict.ts';
 import {
   formatAnswers,
   formatClusters,
@@ -20,15 +26,9 @@ import {
   formatVerdict,
   inSeconds,
 } from './overview-text.ts';
-import { fallbackPaths } from '../paths.ts';
-import { describeProgress } from '../fields/phase.ts';
-import { describeRehearsal } from '../fields/rehearsal-status.ts';
 import { inRoles, termFor } from './role-terms.ts';
-import type { PublishStatus, WatchStatus, ZooKeeperStatus } from '../fields/source-status.ts';
-import type { CheckStatus, Status } from '../status.ts';
 import { describeSwitchovers } from './switchover-text.ts';
 import { formatRows, type Row, type Terminal } from './text-layout.ts';
-import { describeSnapshot } from '../verdict/verdict.ts';
 
 /*
  * Formats /status as text, for the `status` command and for logs. status.ts explains the fields.

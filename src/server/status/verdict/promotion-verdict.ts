@@ -2,13 +2,13 @@ import { actionOf, ERROR_CODES } from '../../../base/errors/error-codes.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
 import { describeStep, describeStepProgress } from '../../promotion/types.ts';
 import { type Assessment, capitalize } from '../fields/assessment.ts';
-import { describeFailbackStep } from '../text/failback-text.ts';
-import { configurationIn } from '../figures.ts';
 import { describeOldSource, findOldSourceProblem } from '../fields/old-source-status.ts';
 import { describeUndoStep, rehearsalProtection } from '../fields/rehearsal-status.ts';
+import type { FailbackStatus } from '../fields/switchover-status.ts';
+import { configurationIn } from '../figures.ts';
 import { isUndoing } from '../situation.ts';
 import type { Status } from '../status.ts';
-import type { FailbackStatus } from '../fields/switchover-status.ts';
+import { describeFailbackStep } from '../text/failback-text.ts';
 import { ROLLBACK_SUSPENDED } from '../text/switchover-text.ts';
 
 /* The verdicts from the start of a promotion to the end of its failback. */

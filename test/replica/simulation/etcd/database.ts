@@ -14,8 +14,8 @@ import {
   membershipOf,
   PRIMARY_KEY,
   PROMOTION_KEY,
-  type Write,
   WRITE_PREFIX,
+  type Write,
   writesOf,
 } from './applied-state.ts';
 
