@@ -226,7 +226,7 @@ test.each(['mirror', 'replica'])(
       `--dest-endpoints=${dest.endpoints}`,
     ];
     expect(await exec(['init', `--mode=${mode}`, ...endpoints])).toEqual({
-      code: 3,
+      code: 2,
       output: expect.stringMatching(/belong\s+to\s+different\s+clusters/),
     });
   },
