@@ -10,7 +10,7 @@ test.each([
   "another instance's switchover is not reported as a promotion: %j",
   ({ switchover, isStopping, phase }) => {
     const context = { signal: isStopping ? AbortSignal.abort() : new AbortController().signal };
-    const options = { purpose: 'replicate', start: {}, state: () => ({ switchover }) };
+    const options = { purpose: 'replicate', start: {}, records: {}, state: () => ({ switchover }) };
     const direction = new Direction(context as never, options as never);
     direction.role = 'promoted';
     expect(direction.status()).toEqual({ phase });

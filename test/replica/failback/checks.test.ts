@@ -45,6 +45,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
       },
     },
     members: { cluster: { real: [] } },
+    watchReset: {},
     ended: signal,
   };
   const removal = new AbortController();
