@@ -186,9 +186,16 @@ function virtualMembers(config: Config, promotion: PromotionToUndo, count: numbe
     .map(peerUrls => ({ id: 0n, name: '', peerUrls, clientUrls: [], isLearner: false }))
     .filter((each, i, all) => all.findIndex(other => isOwn(other, each.peerUrls)) === i);
   const first = candidates.find(member => isOwn(member, ownUrls));
+  const ordered = [...(first ? [first] : []), ...candidates.filter(member => member !== first)];
+  // A standby that has shrunk needs fewer members, but an instance without one cannot take over.
+  const owners = ordered.map(each =>
+    isOwn(each, ownUrls) ? '' : each.peerUrls[0]?.replace(/:\d+$/, ''),
+  );
+  const onePerOwner = ordered.filter((_, i) => owners.indexOf(owners[i]) === i);
+  const kept = [...new Set([...onePerOwner, ...ordered])].slice(0, count);
   const firstId = newMemberId();
-  return [...(first ? [first] : []), ...candidates.filter(member => member !== first)]
-    .slice(0, count)
+  return ordered
+    .filter(each => kept.includes(each))
     .map((each, i) => ({
       ...each,
       id: firstId + BigInt(i),
