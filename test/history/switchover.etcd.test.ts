@@ -108,7 +108,8 @@ test('a restore from after a switchover has the hash of the new source', async (
 
   const args = [`--data-dir=${instance.dataDir}`, `--revision=${revision}`];
   const report = await succeed('restore', ...args, '--json', `--out=${instance.dataDir}/out.db`);
-  expect(JSON.parse(report)).toMatchObject({ cluster_version: '3.6.0', keys: 1, leases: 0 });
+  // The second key is the primary record.
+  expect(JSON.parse(report)).toMatchObject({ cluster_version: '3.6.0', keys: 2, leases: 0 });
   await using restored = await startRestored(programs, args);
   const hashOf = async (cluster: EtcdCluster): Promise<number> =>
     JSON.parse(await cluster.etcdctl(['endpoint', 'hashkv', '-w', 'json']))[0].HashKV.hash;
