@@ -13,7 +13,7 @@ import type { Phase } from '../server/status/fields/phase.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { repairRoute } from './check/repair-route.ts';
 import { Direction } from './failback/direction.ts';
-import { FailoverOutlook } from './failover-outlook.ts';
+import { FailoverReadiness } from './failover-readiness.ts';
 import { oldSourceOfMirror } from './find-old-source.ts';
 import { heldAuthRoutes } from './ha/held-auth-routes.ts';
 import { type StepDownAnswer, stepDownRoute } from './ha/step-down-requester.ts';
@@ -48,7 +48,7 @@ export class MirrorMode implements Mode {
   readonly #oldSource: OldSourceMonitor;
   readonly #rehearsal: RehearsalProbe;
   readonly #members: MemberPoller;
-  readonly #outlook: FailoverOutlook;
+  readonly #failover: FailoverReadiness;
 
   constructor(configured: ModeContext, source: Source, options: DriverOptions = {}) {
     this.#direction = new Direction(configured);
@@ -64,7 +64,7 @@ export class MirrorMode implements Mode {
     );
     this.#rehearsal = new RehearsalProbe(context, () => this.#phase === 'seating');
     this.#members = new MemberPoller(context);
-    this.#outlook = new FailoverOutlook(context, {
+    this.#failover = new FailoverReadiness(context, {
       pipeline: () => this.#instance.pipeline,
       idleRole: () => this.#idleRole,
       refusal: () => {
@@ -93,7 +93,7 @@ export class MirrorMode implements Mode {
   }
 
   get failover(): FailoverStatus {
-    return this.#outlook.status;
+    return this.#failover.status;
   }
 
   get traffic(): Traffic {
@@ -163,7 +163,7 @@ export class MirrorMode implements Mode {
     await using _members = isService ? this.#members.start() : undefined;
     await using _direction = isService ? this.#direction.watch(() => this.#isPromoted) : undefined;
     await using _rehearsal = isService ? this.#rehearsal.start() : undefined;
-    await using _outlook = isService ? this.#outlook.start() : undefined;
+    await using _failover = isService ? this.#failover.start() : undefined;
     const promotedFrom = (): string | undefined =>
       isService && this.#isPromoted
         ? this.#context.promotions.current?.status?.cluster_id

@@ -9,7 +9,7 @@ import type { FailoverStatus } from '../server/status/fields/failover-status.ts'
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { Controller } from './control/controller.ts';
 import { FailbackRequests } from './control/failback-requests.ts';
-import { FailoverOutlook } from './control/failover-outlook.ts';
+import { FailoverReadiness } from './control/failover-readiness.ts';
 import { findOldSource } from './control/find-old-source.ts';
 import { PromotionReview } from './control/promotion-review.ts';
 import { SwitchoverRequests } from './control/switchover-requests.ts';
@@ -41,7 +41,7 @@ export class ReplicaMode implements Mode {
   readonly #controller: Controller;
   readonly #switchovers: SwitchoverRequests;
   readonly #undos: UndoRequests;
-  readonly #outlook: FailoverOutlook;
+  readonly #failover: FailoverReadiness;
   readonly #oldSource: OldSourceMonitor;
   readonly #review: PromotionReview;
   readonly #leader: LeaderProbe;
@@ -53,7 +53,7 @@ export class ReplicaMode implements Mode {
     this.#controller = controller;
     this.#switchovers = new SwitchoverRequests(context, controller);
     this.#undos = new UndoRequests(context, controller);
-    this.#outlook = new FailoverOutlook(context, controller, this.#undos);
+    this.#failover = new FailoverReadiness(context, controller, this.#undos);
     this.#oldSource = new OldSourceMonitor(context.logger, () => findOldSource(controller));
     this.#review = new PromotionReview(controller);
     this.#leader = new LeaderProbe(() =>
@@ -80,7 +80,7 @@ export class ReplicaMode implements Mode {
   }
 
   get failover(): FailoverStatus {
-    return this.#outlook.status;
+    return this.#failover.status;
   }
 
   get traffic(): Traffic {
@@ -134,7 +134,7 @@ export class ReplicaMode implements Mode {
   async run(): Promise<void> {
     await using _oldSource = this.#oldSource.start();
     await using _leader = this.#leader.start();
-    await using _outlook = this.#outlook.start();
+    await using _failover = this.#failover.start();
     await using _review = this.#review.start();
     await this.#controller.run();
   }

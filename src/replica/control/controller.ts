@@ -77,7 +77,7 @@ export class Controller implements OperationHost {
   readonly rehearsals: RehearsalKeeper;
   readonly #promoterHost: PromoterHost = {
     isUndoing: () => this.store.record.undo?.pending !== undefined,
-    outlook: sinceMs =>
+    failoverStatus: sinceMs =>
       this.direction?.opened || this.state.undo
         ? undefined
         : answerWithoutSession(this.direction, this.#context.errors.recent, sinceMs),

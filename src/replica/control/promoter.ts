@@ -36,7 +36,7 @@ export interface PromoterHost {
   /** True while an undo is unfinished. A failover waits for it, however long that takes. */
   readonly isUndoing?: () => boolean;
   /** See `answerWithoutSession`; undefined while a session is connecting, or an undo comes first. */
-  readonly outlook?: (sinceMs: number) => FailoverStatus | undefined;
+  readonly failoverStatus?: (sinceMs: number) => FailoverStatus | undefined;
   /** See `ReplicaPromotionOptions`. */
   readonly onRehearsal?: (seconds: number | undefined) => Promise<void>;
   readonly requireRoom?: () => Promise<void>;
@@ -139,15 +139,15 @@ export class Promoter {
   /** The other blockers may pass while the promotion waits. */
   #refuseOnceErased(waiting: WaitingPromotion, sinceMs: number): void {
     if (waiting.isFinished || this.#context.promotions.current !== waiting) return;
-    const outlook = this.#host.outlook?.(sinceMs);
-    if (outlook?.answer === 'no' && outlook.code === 'STANDBY_INDEPENDENT')
-      waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', outlook.reason));
+    const failover = this.#host.failoverStatus?.(sinceMs);
+    if (failover?.answer === 'no' && failover.code === 'STANDBY_INDEPENDENT')
+      waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', failover.reason));
     else setTimeout(() => this.#refuseOnceErased(waiting, sinceMs), REVIEW_MS).unref();
   }
 
   #causeOfWait(sinceMs: number): string {
-    const outlook = this.#host.outlook?.(sinceMs);
-    if (outlook?.answer === 'no') return ` (${outlook.code}: ${outlook.reason})`;
+    const failover = this.#host.failoverStatus?.(sinceMs);
+    if (failover?.answer === 'no') return ` (${failover.code}: ${failover.reason})`;
     return causeOf(this.#context.errors.recent.at(-1));
   }
 

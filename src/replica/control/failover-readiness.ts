@@ -24,7 +24,7 @@ const SEARCH_MS = 30_000;
 const code = 'PROMOTE_INCONSISTENT';
 
 /** Runs a failover's admission and planning, so that /status can say whether one would work. */
-export class FailoverOutlook {
+export class FailoverReadiness {
   readonly #context: ModeContext;
   readonly #controller: Controller;
   readonly #poll: Poll<SyncerError | undefined>;

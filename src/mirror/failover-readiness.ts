@@ -18,7 +18,7 @@ import { findFailoverBlocker } from './promote/verdict.ts';
 
 const POLL_MS = 3_000;
 
-interface OutlookHost {
+interface ReadinessHost {
   readonly pipeline: () => Pipeline | undefined;
   /** Names the role while the standby has to be read, because nothing is written to it. */
   readonly idleRole: () => string | undefined;
@@ -27,14 +27,14 @@ interface OutlookHost {
 }
 
 /** Runs a failover's checks in the background, so that /status can say whether one would work. */
-export class FailoverOutlook {
+export class FailoverReadiness {
   readonly #context: Context;
-  readonly #host: OutlookHost;
+  readonly #host: ReadinessHost;
   readonly #poll: Poll<FailoverStatus>;
   /** Kept between polls, because each login costs the standby a password hash. */
   #client: EtcdClient | undefined;
 
-  constructor(context: Context, host: OutlookHost) {
+  constructor(context: Context, host: ReadinessHost) {
     this.#context = context;
     this.#host = host;
     this.#poll = new Poll({
