@@ -127,6 +127,22 @@ test.each(['mode', 'httpTokenFile'])('%s does not choose between pairs', async n
   expect(() => find({ [name]: 'x' })).toThrow('could mean 2');
 });
 
+test.each(['mode', 'source', 'httpTokenFile'])(
+  'with only %s, a command says whether the defaults lead to the pair',
+  async name => {
+    const { find, start, told } = newHost();
+    const { dataDir, stop } = await start('one');
+    find({ [name]: 'x' });
+    await stop();
+    await start('one', 'a', { httpListen: '127.0.0.1:1' });
+    find({ [name]: 'x' });
+    expect(told).toEqual([
+      `Using --data-dir=${dataDir}, the pair of a1:2379 and a2:2379.`,
+      `warning: using the default --data-dir and --http-listen. For the pair on this host (a1:2379 and a2:2379; running), add --data-dir=${dataDir}`,
+    ]);
+  },
+);
+
 test.each([
   ['pairs', 'b'],
   ['instances of one pair', 'a'],

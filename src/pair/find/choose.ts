@@ -93,6 +93,10 @@ export function describeChoice(chosen: Candidate): string {
   return `Using ${flagOf(chosen)}${clusters === undefined ? '' : `, the pair of ${clusters}`}.`;
 }
 
+export function describeUnused(candidate: Candidate): string {
+  return `warning: using the default --data-dir and --http-listen. For the pair on this host (${describe(candidate)}), add ${flagOf(candidate)}`;
+}
+
 function flagOf({ kind, path }: Candidate): string {
   return `--${kind === 'file' ? 'config' : 'data-dir'}=${shellQuote(path)}`;
 }

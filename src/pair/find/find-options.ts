@@ -5,7 +5,7 @@ import { PACKAGED_CONFIG } from '../../config/systemd.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { isTrustedFile, realPathOf } from './access.ts';
 import { fileAt, findCandidates } from './candidates.ts';
-import { type Candidate, choose, describeChoice } from './choose.ts';
+import { type Candidate, choose, describeChoice, describeUnused } from './choose.ts';
 
 /* Finds the options for a command whose flags and variables do not say which clusters are meant. */
 
@@ -50,7 +50,11 @@ export function findOptions(search: Search): GivenFlags {
   for (const { kind, path, isTrusted, options } of candidates)
     if (kind === 'file' && isTrusted && options === undefined) checkFile(path, search);
   const { chosen, warning } = choose(candidates, effect === 'reads');
-  if (chosen === undefined || usesDefaults) return {};
+  if (chosen === undefined) return {};
+  if (usesDefaults) {
+    tell(isAtDefaults(chosen) ? describeChoice(chosen) : describeUnused(chosen));
+    return {};
+  }
   if (warning !== undefined) tell(`warning: ${warning}`);
   if (effect === 'changes') tell(describeChoice(chosen));
   const packaged = candidates.find(({ path }) => path === packagedConfig);
@@ -58,6 +62,13 @@ export function findOptions(search: Search): GivenFlags {
   // The unit's stored options name copies of the secret files, which only the service can read.
   if (packaged && isFileOf(chosen.path, packaged)) return { config: packagedConfig };
   return { dataDir: chosen.path, ...optionsFor(chosen.path, candidates, search) };
+}
+
+/** True if the default data directory or port leads to the candidate. */
+function isAtDefaults({ kind, dataDir, options }: Candidate): boolean {
+  if (dataDir === realPathOf(String(OPTIONS.dataDir.default))) return true;
+  const portOf = (address: unknown): string | undefined => String(address).split(':').at(-1);
+  return kind === 'service' && portOf(options?.httpListen) === portOf(OPTIONS.httpListen.default);
 }
 
 function optionsFor(dataDir: string, candidates: readonly Candidate[], search: Search): GivenFlags {
