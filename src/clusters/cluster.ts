@@ -93,7 +93,7 @@ export class Cluster {
       get endpoints() {
         return currentEndpoints();
       },
-      formerClusterId: this.#identities.storedAt(this.endpoints),
+      formerClusterId: this.#identities.storedIdAt(this.endpoints),
       initialEndpoint: this.#identity.detour,
       selector: this.#selector(tls, { clusterId, expectsCheckpoint: expectsCheckpoint === true }),
       side: this.#role,

@@ -98,12 +98,8 @@ export class Identities {
     return identity;
   }
 
-  storedIdAt(endpoints: readonly string[]): bigint | undefined {
-    return storedIdOf(endpoints, this.#stored);
-  }
-
   /** Unlike an identity's ID, it does not follow a cluster that has taken every endpoint. */
-  storedAt(endpoints: readonly string[]): bigint | undefined {
+  storedIdAt(endpoints: readonly string[]): bigint | undefined {
     return storedIdOf(endpoints, this.#stored);
   }
 
