@@ -34,8 +34,8 @@ export interface PromotedDataEvidence {
   readonly kind: 'promoted-data';
   readonly promoted: ClusterView;
   readonly promotion: KnownPromotion;
-  /** True if the service has ever read a primary record. */
-  readonly hadRecord: boolean;
+  /** The highest that the service has ever read; 0 if it has read no primary record. */
+  readonly highestEpoch: number;
 }
 
 /** The target is a mirror's destination. */

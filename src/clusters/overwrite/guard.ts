@@ -1,7 +1,7 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { decidePrimary, standbyState } from '../primary/decide.ts';
-import { hasPromotionRecord, hasStandbyLog, namesItself } from '../primary/promoted-data.ts';
+import { findOwnRecord, hasPromotionRecord, hasStandbyLog } from '../primary/promoted-data.ts';
 import type {
   AdoptionEvidence,
   Evidence,
@@ -93,17 +93,23 @@ function objectionToFailback({ pair, wasLed }: FailbackEvidence): Objection | un
 function objectionToPromotedData({
   promoted,
   promotion,
-  hadRecord,
+  highestEpoch,
 }: PromotedDataEvidence): Objection | undefined {
   const hasLog = hasStandbyLog(promoted, promotion);
-  if (namesItself(promoted, promotion.standby)) {
+  const record = findOwnRecord(promoted, promotion.standby);
+  if (record !== undefined) {
+    // A backup from an earlier period as the primary has a promotion's record too.
+    if (!hasLog && record.epoch < highestEpoch)
+      return outdated(
+        'the promoted cluster has been restored to a state before its latest primary record',
+      );
     if (hasLog || hasPromotionRecord(promoted, promotion)) return undefined;
     return unproven(
       "the promoted cluster has been erased or restored, and does not prove that it has the promotion's data",
     );
   }
   // An earlier release wrote no record.
-  if (hasLog && promotion.isWitnessed && !hadRecord) return undefined;
+  if (hasLog && promotion.isWitnessed && highestEpoch === 0) return undefined;
   return outdated(
     'the promoted cluster has no record of the promotion, so it may have been erased, restored or released',
   );

@@ -1,5 +1,5 @@
 import type { ClusterView } from './decide.ts';
-import type { Roles } from './record.ts';
+import type { PrimaryRecord, Roles } from './record.ts';
 
 /*
  * Tells a promoted replica from its lookalikes. A cluster that was erased has the same ID and members,
@@ -32,7 +32,10 @@ export function hasStandbyLog(
   return clusterId === promotion.primary && term >= promotion.term;
 }
 
-/** True if the cluster's own record names it as the primary of `standby`. */
-export function namesItself({ clusterId, records }: ClusterView, standby: bigint): boolean {
-  return records.some(record => record.primary === clusterId && record.standby === standby);
+/** Returns the cluster's record that names it as the primary of `standby`. */
+export function findOwnRecord(
+  { clusterId, records }: ClusterView,
+  standby: bigint,
+): PrimaryRecord | undefined {
+  return records.find(record => record.primary === clusterId && record.standby === standby);
 }

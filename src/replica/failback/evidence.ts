@@ -5,7 +5,7 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
-import { namesItself } from '../../clusters/primary/promoted-data.ts';
+import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import type { Roles } from '../../clusters/primary/record.ts';
 import type { Context } from '../../config/context.ts';
@@ -62,8 +62,8 @@ export async function guardPromotedData(
   if (promotion === undefined) throw failbackRefused(`${dataDir.standby} is missing or corrupt`);
   using client = await sourceCluster({ ...context, config: nextConfig }).connect({ clusterId });
   const promoted = await orAborted(readClusterView(client, checkpointPrefix), signal);
-  const hadRecord = (await readHighestEpoch(context)) > 0;
-  const evidence = { kind: 'promoted-data', promoted, promotion, hadRecord } as const;
+  const highestEpoch = await readHighestEpoch(context);
+  const evidence = { kind: 'promoted-data', promoted, promotion, highestEpoch } as const;
   const objection = findObjection(evidence, commonRevision === 0);
   if (objection === undefined) return;
   const remedy =
@@ -88,7 +88,7 @@ export async function requireConfirmedId(
   const view = await readAtAnyMember(context, ports, read, signal).catch((error: unknown) => {
     throw failbackRefused(`${change}, which cannot be read: ${errorText(error)}`);
   });
-  if (!namesItself(view, ids.standby))
+  if (findOwnRecord(view, ids.standby) === undefined)
     throw failbackRefused(`${change}. ${adviseConfirmation(ids)}`);
 }
 

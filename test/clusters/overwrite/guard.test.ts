@@ -41,14 +41,14 @@ function adoption(source: Partial<ClusterView>, destination: Partial<ClusterView
 /** The standby had reached term 9. */
 function promotedData(
   found: Partial<ClusterView>,
-  { isWitnessed = true, hadRecord = false } = {},
+  { isWitnessed = true, highestEpoch = 0 } = {},
 ): Evidence {
   const promotion = { primary: PROMOTED, standby: OLD, term: 9, isWitnessed };
   return {
     kind: 'promoted-data',
     promoted: { ...unseen(PROMOTED), ...found },
     promotion,
-    hadRecord,
+    highestEpoch,
   };
 }
 
@@ -68,7 +68,9 @@ const ALLOWED: Record<string, Evidence> = {
   'the undo of a real promotion': undo({ isRehearsal: false, trace: 'present', isPrimary: true }),
   'a failback after the latest promotion': failback(naming(OLD, 1), naming(PROMOTED, 2)),
   "a failback after an earlier release's promotion": failback({}, {}),
-  "a failback from a backup with the promotion's record": promotedData(naming(PROMOTED, 2)),
+  "a failback from a backup with the promotion's record": promotedData(naming(PROMOTED, 2), {
+    highestEpoch: 2,
+  }),
   'a failback from a confirmed cluster with its log': promotedData({ ...CONFIRMED, term: 9 }),
   'a failback from a cluster that never had a record': promotedData({ term: 9 }),
   'the resync of a standby': { kind: 'resync', isFollowing: true, isPrimary: false },
@@ -100,7 +102,11 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
     'a failback from an erased cluster': promotedData({ term: 2 }),
     'a failback from a cluster whose keys were deleted': promotedData(
       { term: 9 },
-      { hadRecord: true },
+      { highestEpoch: 2 },
+    ),
+    "a failback from a backup with an earlier promotion's record": promotedData(
+      naming(PROMOTED, 2),
+      { highestEpoch: 4 },
     ),
     'a failback from a released standby': promotedData({ term: 9 }, { isWitnessed: false }),
     'an adoption that resumes without its fence': { kind: 'resumed-adoption', isFenced: false },
