@@ -123,9 +123,10 @@ function reportOfPlan({
 }: AdoptionPlan): AdoptReport {
   const fall = `the destination's revision falls from ${contents.revision} to ${source.revision}: restart any client that has used it`;
   const warnings = contents.revision > source.revision ? [fall] : [];
-  if (overruled !== undefined)
-    warnings.push(
-      `${overruled.reason}: move its clients to the source and, once it is seeded, run \`etcd-syncer promote --confirm-primary=${formatId(source.clusterId)}\``,
-    );
+  if (overruled !== undefined) {
+    // Until the seeding, the destination has no leader, so the command cannot read its ID there.
+    const command = `etcd-syncer promote --confirm-primary=${formatId(source.clusterId)} --cluster-id=${formatId(record.cluster.clusterId)}`;
+    warnings.push(`${overruled.reason}: move its clients to the source, and run \`${command}\``);
+  }
   return { ...reportOf(record), origin, contents: describeContents(contents) ?? 'none', warnings };
 }

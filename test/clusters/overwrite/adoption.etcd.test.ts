@@ -48,7 +48,7 @@ async function setUp() {
   const failOver = () => pair.succeed(instance, 'promote', '--accept-loss');
   const confirmPrimary = (side: keyof typeof ids) =>
     pair.succeed(instance, 'promote', `--confirm-primary=${ids[side]}`);
-  return { pair, instance, context, adopt, replicate, failOver, confirmPrimary };
+  return { pair, instance, ids, context, adopt, replicate, failOver, confirmPrimary };
 }
 
 describe('the guard before a fence', { retry: 0 }, () => {
@@ -62,6 +62,29 @@ describe('the guard before a fence', { retry: 0 }, () => {
     expect((await adopt({ force: true })).warnings.join()).toContain(NAMED);
     await replicate();
     await confirmPrimary('a');
+  });
+
+  test('prints a confirmation that works before and after the seeding', async () => {
+    const { pair, instance, ids, replicate, failOver } = await setUp();
+    await replicate();
+    await failOver();
+    await instance.kill();
+    const report = await pair.succeed(
+      instance,
+      'adopt',
+      `--overwrite=${ids.b}`,
+      '--force',
+      '--yes',
+    );
+    const printed = required(/`etcd-syncer (promote [^`]+)`/.exec(report)?.[1], 'the command');
+    const confirm = () => pair.succeed(instance, ...printed.split(' '));
+
+    expect(await confirm()).toContain(`Cluster ${ids.a} is the primary`);
+    await replicate();
+    expect(await pair.b.etcdctl(['get', '--prefix', ''])).toContain(
+      `"primary":"${ids.a}","standby":"${ids.b}","cause":"confirmation","open":true`,
+    );
+    expect(await confirm()).toContain(`Cluster ${ids.a} is the primary`);
   });
 
   test.for(['overwrite', 'reseed'])(
