@@ -120,6 +120,7 @@ async function runRows({ mode, fault, sides }: Case): Promise<void> {
   for (const row of ROWS) {
     if ((row.mode ?? mode) !== mode || (row.isHarmless && !IS_NIGHTLY)) continue;
     await bring(syncer, row.service);
+    if (row.overwrites) await standby.etcdctl(['put', 'kept', 'standby']);
     const isRefused = fault === 'foreign' && sides.some(side => row.refusesMixed?.includes(side));
     if (isRefused) await expectRefusal(row);
     else if (row.command !== 'run') await expectOutcome(row);

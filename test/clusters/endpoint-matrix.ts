@@ -13,6 +13,8 @@ export interface Row {
   readonly refusesMixed?: readonly Side[];
   /** True if it changes neither cluster's data or members, so that only the nightly run has it. */
   readonly isHarmless?: boolean;
+  /** True if the standby first gets a write of its own, which must be gone after the next `run`. */
+  readonly overwrites?: boolean;
 }
 
 const BOTH = ['source', 'dest'] as const;
@@ -42,6 +44,14 @@ export const ROWS: readonly Row[] = [
   { command: 'release --yes --source-peers=PEERS', mode: 'replica', refusesMixed: ['source'] },
   { command: 'switchover --yes', mode: 'replica' },
   { command: 'switchover --yes', mode: 'replica' },
+  { command: 'promote --accept-loss', mode: 'replica' },
+  {
+    command: 'adopt --overwrite=STANDBY --force --yes',
+    mode: 'replica',
+    service: 'stopped',
+    overwrites: true,
+  },
+  { command: 'run', mode: 'replica', service: 'stopped' },
   { command: 'promote --rehearsal --yes' },
   { command: 'promote --undo --yes', service: 'running' },
   { command: 'promote --dry-run', isHarmless: true },
