@@ -151,18 +151,26 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     const { store } = this.#host;
     const knownTerm = store.record.pending ? undefined : termBefore(plan.termLimit);
     const target = { plan, nextConfig: store.after(plan).config, knownTerm };
+    await this.#verify(
+      'the old source and the promoted cluster to show which is the primary',
+      until,
+      signal => guardFailback(store.current, { ...target, signal }),
+    );
+  }
+
+  async #verify(
+    waitingFor: string,
+    until: AbortSignal,
+    guard: (signal: AbortSignal) => Promise<void>,
+  ): Promise<void> {
     const ask = (signal: AbortSignal): Promise<void> =>
-      retry(() => guardFailback(store.current, { ...target, signal }), {
+      retry(() => guard(signal), {
         logger: this.#logger,
         signal,
         what: 'read the roles of the clusters',
         maxDelayMs: 500,
       });
-    await this.#source.within(
-      () => 'the old source and the promoted cluster to show which is the primary',
-      until,
-      ask,
-    );
+    await this.#source.within(() => waitingFor, until, ask);
   }
 
   async #fence(signal: AbortSignal): Promise<void> {
@@ -182,8 +190,10 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
       signal,
     });
     // The promoted cluster may have been erased since the plan.
-    const target = { plan: this.plan, nextConfig: next.config, signal };
-    await guardPromotedData(this.#host.store.current, target, pending.commonRevision);
+    const target = { plan: this.plan, nextConfig: next.config };
+    await this.#verify('the promoted cluster to show that it still has its data', signal, signal =>
+      guardPromotedData(this.#host.store.current, { ...target, signal }, pending.commonRevision),
+    );
     const { dataDir } = next.config;
     await rm(dataDir.path, { recursive: true, force: true });
     await mkdir(dataDir.path, { mode: 0o700 });
