@@ -13,7 +13,13 @@ import {
 import { Poll } from '../server/status/probes/poll.ts';
 import { requireRoomForRecords } from '../storage/data-dir/write-check.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
-import { assessCopy, findAlarm, readStandby, sampleCopy } from './promote/standby-facts.ts';
+import {
+  assessCopy,
+  findAlarm,
+  readStandby,
+  requireCheckpoint,
+  sampleCopy,
+} from './promote/standby-facts.ts';
 import { findFailoverBlocker } from './promote/verdict.ts';
 
 const POLL_MS = 3_000;
@@ -58,6 +64,19 @@ export class FailoverReadiness {
     return this.#poll.start();
   }
 
+  /** See `Mode.confirmFailover`. It uses a client that has already logged in. */
+  async confirm(): Promise<void> {
+    const { config } = this.#context;
+    const sourceId = await this.#readSourceId();
+    const client = this.#writing?.destination.client ?? this.#client;
+    if (client === undefined) throw new SyncerError('DEST_UNREACHABLE', 'it is not connected');
+    const [alarm] = await Promise.all([
+      findAlarm(client, config.checkpointPrefix),
+      requireCheckpoint(client, keyFilterOf(config), sourceId),
+    ]);
+    if (alarm !== undefined) throw new SyncerError(alarm.code ?? 'INTERNAL', alarm.text);
+  }
+
   get #writing(): Pipeline | undefined {
     const pipeline = this.#host.pipeline();
     return pipeline?.isWriting ? pipeline : undefined;
@@ -75,17 +94,22 @@ export class FailoverReadiness {
     }
     const { value, error } = this.#poll.result ?? {};
     if (error !== undefined) return blockedBy(error);
-    // A failover would wait for the write that is failing.
+    // What was read from the standby explains a failing write better, if it found a blocker.
     if (pipeline && value?.answer !== 'no')
-      return blockedBy({ message: 'the standby is not accepting writes' });
+      return answerTo(findFailoverBlocker(sampleCopy(pipeline)));
     return value ?? undecided('the standby has not been checked yet');
+  }
+
+  async #readSourceId(): Promise<bigint> {
+    const sourceId = await this.#context.config.dataDir.clusterId();
+    if (sourceId === undefined)
+      throw new SyncerError('PROMOTE_INCONSISTENT', 'this instance has no data of the source yet');
+    return sourceId;
   }
 
   async #inspect(): Promise<FailoverStatus> {
     const { config } = this.#context;
-    const sourceId = await config.dataDir.clusterId();
-    if (sourceId === undefined)
-      throw new SyncerError('PROMOTE_INCONSISTENT', 'this instance has no data of the source yet');
+    const sourceId = await this.#readSourceId();
     this.#client ??= await destinationCluster(this.#context).connect();
     const client = this.#client;
     const alarm = await findAlarm(client, config.checkpointPrefix);

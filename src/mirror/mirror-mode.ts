@@ -134,6 +134,10 @@ export class MirrorMode implements Mode {
     };
   }
 
+  confirmFailover(): Promise<void> {
+    return this.#failover.confirm();
+  }
+
   collectMetrics(): void {
     const { pipeline } = this.#instance;
     if (pipeline !== undefined) exportCounters(this.#context.metrics, pipeline);

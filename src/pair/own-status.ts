@@ -11,7 +11,7 @@ export async function fetchOwnStatus(
   running: Pick<RunningSyncer, 'call' | 'url'>,
   { config: file, httpUrl, dataDir }: Config,
 ): Promise<Status> {
-  const status = (await running.call({ path: '/status' })) as Status;
+  const status = (await running.call({ path: '/status?fresh' })) as Status;
   const usesSocket = running.url.startsWith('unix:');
   if (usesSocket || file === undefined || httpUrl !== undefined) return status;
   // A user who cannot read the data directory relies on the port.

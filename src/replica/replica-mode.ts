@@ -121,6 +121,10 @@ export class ReplicaMode implements Mode {
     return withStoredDirection(this.#context.config);
   }
 
+  confirmFailover(): Promise<void> {
+    return this.#failover.confirm();
+  }
+
   collectMetrics(): void {
     if (this.#session !== undefined) exportCounters(this.#context.metrics, this.#session);
   }

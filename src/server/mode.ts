@@ -36,6 +36,8 @@ export interface Mode {
   readonly openDestination?: OpenDestination;
   readonly readPromotion?: (dataDir: Config['dataDir']) => Promise<KnownPromotion | undefined>;
   status(): ModeStatus;
+  /** Called while `failover` is "yes". Rejects unless the standby confirms that, in one round trip. */
+  confirmFailover(): Promise<void>;
   /** For a mode that can reverse its direction: the configuration of the current one. */
   currentConfig?(): Promise<Config>;
   /** Probes for the servers that are not etcd. */

@@ -18,6 +18,7 @@ import { PromotionQueue } from './promotion/queue.ts';
 import { promotionRoutes } from './promotion/routes.ts';
 import { buildStatus, withConfiguration } from './status/build-status.ts';
 import { exportMetrics } from './status/export-metrics.ts';
+import type { FailoverStatus } from './status/fields/failover-status.ts';
 import { afterConfirmation } from './status/fields/primary-status.ts';
 import { isRehearsalOpen } from './status/fields/rehearsal-status.ts';
 import { timeOf } from './status/figures.ts';
@@ -28,6 +29,7 @@ import { EndpointWatch } from './status/probes/endpoint-watch.ts';
 import { etcdProbes } from './status/probes/etcd-probes.ts';
 import { watchNames } from './status/probes/name-watch.ts';
 import { PrimaryWatch } from './status/probes/primary-watch.ts';
+import { SpotCheck } from './status/probes/spot-check.ts';
 import { WorkspaceWatch } from './status/probes/workspace-watch.ts';
 import { CaughtUpTime } from './status/progress/caught-up-time.ts';
 import { ReplicatedTime } from './status/progress/replicated-time.ts';
@@ -50,6 +52,7 @@ export class Server<M extends Mode = Mode> {
   readonly #http: HttpServer;
   readonly #forwarder: Forwarder;
   readonly #activeAnswer: ActiveAnswer;
+  readonly #spotCheck = new SpotCheck(() => this.#activeAnswer.confirm());
   readonly #recorder: Recorder;
   readonly #certificates: CertificateWatch;
   readonly #blackHoles: BlackHoleWatch;
@@ -121,6 +124,11 @@ export class Server<M extends Mode = Mode> {
       ...pageRoutes(),
       ...healthRoutes(metrics, {
         status,
+        refresh: () => {
+          const isIdle = !signal.aborted && promotions.current?.phase === undefined;
+          if (isIdle && this.#failover.answer === 'yes') this.#spotCheck.request();
+        },
+        refreshed: () => this.#spotCheck.settled(),
         ready: () => !this.#hasStopped && this.mode.isReady,
         promoted: () => {
           const current = status();
@@ -221,7 +229,7 @@ export class Server<M extends Mode = Mode> {
       primary_record,
       workspace: this.#workspace.status,
     };
-    const failover = failoverOf(facts, this.#activeAnswer.status ?? this.mode.failover);
+    const failover = this.#spotCheck.qualify(failoverOf(facts, this.#failover));
     const status = { ...facts, failover };
     const nowMs = Date.now();
     const verdict = this.#verdicts.verdictOf(status, nowMs);
@@ -234,5 +242,9 @@ export class Server<M extends Mode = Mode> {
     };
     const summarized = withResolvedErrors({ overview: overviewOf(assessed, nowMs), ...assessed });
     return withCompleteCommands(summarized, config);
+  }
+
+  get #failover(): FailoverStatus {
+    return this.#activeAnswer.status ?? this.mode.failover;
   }
 }

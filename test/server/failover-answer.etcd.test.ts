@@ -2,6 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import type { ModeName } from '../../src/base/model/configuration.ts';
 import { binariesFor } from '../kit/binaries.ts';
@@ -30,8 +31,13 @@ async function succeed(syncer: Syncer, line: string): Promise<string> {
   return output;
 }
 
+async function freshAnswer(syncer: Syncer): Promise<string> {
+  return JSON.parse(await succeed(syncer, 'status --json')).failover.answer;
+}
+
 async function expectYes(syncer: Syncer): Promise<void> {
   await syncer.until(({ overview }) => overview?.failover.answer === 'yes');
+  await expect.poll(() => freshAnswer(syncer), { timeout: 30_000 }).toBe('yes');
   await succeed(syncer, 'promote --accept-loss --dry-run');
 }
 
@@ -40,6 +46,18 @@ async function expectNo(syncer: Syncer, reason: RegExp): Promise<void> {
   const { code, output } = await run(syncer, 'promote --accept-loss --dry-run');
   expect(output).toMatch(reason);
   expect(code).not.toBe(0);
+}
+
+async function expectNoYesWhileFrozen(
+  syncer: Syncer,
+  { members }: Pick<EtcdCluster, 'members'>,
+): Promise<void> {
+  for (const member of members) member.signal('SIGSTOP');
+  // A check is reused for a second, at each of up to two instances.
+  await sleep(2_100);
+  expect(await freshAnswer(syncer)).not.toBe('yes');
+  for (const member of members) member.signal('SIGCONT');
+  await expectYes(syncer);
 }
 
 async function kill({ members }: EtcdCluster): Promise<void> {
@@ -109,10 +127,13 @@ longTest('a passive replica instance answers, also when it is left alone', async
   await ha.pair.source.etcdctl(['put', 'first', '1']);
   const { active, passive } = await ha.settle();
   await passive.until(({ overview }) => overview?.failover.state === 'good');
+  expect(await freshAnswer(passive)).toBe('yes');
+  await expectNoYesWhileFrozen(passive, ha.pair);
   await kill(ha.pair.source);
   await Promise.all([active.kill(), passive.kill()]);
   ha.start(passive);
   await passive.until(({ overview }) => overview?.failover.answer === 'yes');
+  expect(await freshAnswer(passive)).toBe('yes');
   await succeed(passive, 'promote --accept-loss');
 });
 
@@ -172,6 +193,11 @@ for (const state of ['replicating', 'rehearsing']) {
 }
 
 describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
+  test('the first status after an idle standby has frozen is not "Yes"', async () => {
+    const { standby, syncer } = await replicating(mode);
+    await expectNoYesWhileFrozen(syncer, standby);
+  });
+
   longTest("a restart does not move the time of a client's write", async () => {
     const { standby, syncer } = await replicating(mode);
     const observed = async () => (await syncer.status()).old_source;

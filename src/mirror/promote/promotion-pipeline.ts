@@ -26,6 +26,8 @@ export interface PromotionPipeline {
    * from the source.
    */
   readonly isDrained: boolean;
+  /** See `Pipeline.isBlocked`. Absent unless replication is running. */
+  readonly isBlocked?: boolean;
   /** Number of entries so far in which clients changed replicated keys. Lease expiry does not count. */
   readonly writes: number;
   /** Returns one key from each of the newest `count` writes, up to three keys. */

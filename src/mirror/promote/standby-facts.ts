@@ -17,6 +17,17 @@ export async function readStandby(
   filter: KeyFilter,
   sourceId: bigint,
 ): Promise<Checkpoint> {
+  const checkpoint = await requireCheckpoint(client, filter, sourceId);
+  await neededSeeding(checkpoint, client, filter, 'refuse');
+  return checkpoint;
+}
+
+/** The part of `readStandby` that takes one request. */
+export async function requireCheckpoint(
+  client: EtcdClient,
+  filter: KeyFilter,
+  sourceId: bigint,
+): Promise<Checkpoint> {
   const key = checkpointKey(filter.checkpointPrefix, sourceId);
   const { checkpoint, answeredBy } = await readCheckpoint(client, key);
   if (checkpoint === undefined) {
@@ -24,19 +35,20 @@ export async function readStandby(
     const text = 'the destination has no checkpoint of this source';
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
   }
-  await neededSeeding(checkpoint, client, filter, 'refuse');
   return checkpoint;
 }
 
-export type CopyFacts = Pick<PromotionFacts, 'confirmed' | 'isConsistent'>;
+export type CopyFacts = Pick<PromotionFacts, 'confirmed' | 'isConsistent' | 'isWriteFailing'>;
 
 /** What a pipeline knows about the copy without asking the standby. */
 export function sampleCopy({
   storage,
+  isBlocked,
   destination: { writer },
-}: Pick<PromotionPipeline, 'storage' | 'destination'>): CopyFacts {
+}: Pick<PromotionPipeline, 'storage' | 'destination' | 'isBlocked'>): CopyFacts {
   const confirmed = Math.max(storage.state.confirmed.index, writer.checkpoint?.index ?? 0);
-  return { confirmed, isConsistent: writer.consistent };
+  const isWriteFailing = isBlocked === true && writer.checkpoint !== undefined;
+  return { confirmed, isConsistent: writer.consistent, isWriteFailing };
 }
 
 /** Decides whether the standby matches one revision of the source. */

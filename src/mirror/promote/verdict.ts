@@ -53,9 +53,12 @@ export function evaluatePromotion(
 
 /** Returns the blocker that --accept-loss does not lift, if any. /status asks this too. */
 export function findFailoverBlocker(
-  facts: Pick<PromotionFacts, 'alarm' | 'isConsistent'>,
+  facts: Pick<PromotionFacts, 'alarm' | 'isConsistent' | 'isWriteFailing'>,
 ): PromotionIssue | undefined {
-  if (facts.alarm !== undefined || facts.isConsistent) return facts.alarm;
+  if (facts.alarm !== undefined) return facts.alarm;
+  if (facts.isWriteFailing)
+    return { code: 'DEST_UNREACHABLE', text: 'the standby is not accepting writes' };
+  if (facts.isConsistent) return undefined;
   return {
     code: 'PROMOTE_INCONSISTENT',
     text: 'the destination does not match any single revision of the source: it has received no data yet, or only part of a snapshot or a large entry',
@@ -64,7 +67,8 @@ export function findFailoverBlocker(
 
 function findBlockers(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
   const { isSourceAnswering, lateWrites, differences } = facts;
-  const blocker = findFailoverBlocker(facts);
+  // A real promotion waits for a failing write, since the operator may be repairing the standby.
+  const blocker = findFailoverBlocker(request.dryRun ? facts : { ...facts, isWriteFailing: false });
   const found = blocker === undefined ? [] : [blocker];
   // Nothing else is assessed after an alarm was found.
   if (facts.alarm !== undefined) return found;

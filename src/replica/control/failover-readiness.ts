@@ -1,4 +1,5 @@
-import type { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { mostSettled } from '../../base/util/most-settled.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import {
   blockedBy,
@@ -9,6 +10,7 @@ import {
 import { Poll } from '../../server/status/probes/poll.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { askPeers } from '../../transport/discovery.ts';
+import type { PeerHttp } from '../../transport/peer-http.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { describeFailoverBlocker } from '../promote/failover-blocker.ts';
 import { settle } from '../recovery/survey.ts';
@@ -75,6 +77,27 @@ export class FailoverReadiness {
     return this.#poll.start();
   }
 
+  /** See `Mode.confirmFailover`. A frozen member's raft streams stay open, so each is asked. */
+  async confirm(): Promise<void> {
+    const { direction, store } = this.#controller;
+    const cluster = direction?.opened?.session.cluster ?? direction?.ha?.passive?.cluster;
+    const http = direction && cluster ? direction.parts.standbyPeers.http : await this.#openHttp();
+    const members =
+      cluster?.real.map(({ peerUrls }) => peerUrls) ??
+      store.current.config.standbyPeers.map(url => [url]);
+    const requests = members.map(urls => Promise.any(askPeers(http, urls)));
+    const results = await mostSettled(requests, 0);
+    const count = results.filter(({ status }) => status === 'fulfilled').length;
+    if (count <= members.length / 2)
+      throw new SyncerError('STANDBY_UNREACHABLE', `${count} of ${members.length} members respond`);
+  }
+
+  async #openHttp(): Promise<PeerHttp> {
+    const { config, logger } = this.#controller.store.current;
+    this.#peers ??= await openPeerClient(standbyPeerSettings(config), logger);
+    return this.#peers.http;
+  }
+
   async #inspect(): Promise<SyncerError | undefined> {
     await requireRoomForRecords(this.#context.config.dataDir.path);
     // A failover does not plan a running undo again, and nothing else may use the standby then.
@@ -84,9 +107,8 @@ export class FailoverReadiness {
 
   /** Sums up which members respond, and what they list. They answer from memory, without a login. */
   async #readMembership(): Promise<string> {
-    const { config, logger } = this.#controller.store.current;
-    this.#peers ??= await openPeerClient(standbyPeerSettings(config), logger);
-    const { values } = await settle(askPeers(this.#peers.http, config.standbyPeers));
+    const { config } = this.#controller.store.current;
+    const { values } = await settle(askPeers(await this.#openHttp(), config.standbyPeers));
     return values
       .flatMap(({ url, clusterId, members }) =>
         members.map(({ id, isLearner }) => `${url} ${clusterId} ${id} ${isLearner}`),

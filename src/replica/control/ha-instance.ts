@@ -30,7 +30,7 @@ import { ActivePeriod } from './active-period.ts';
 import { findStandby } from './find-standby.ts';
 import { formerMembership, verifySourceHistory } from './former-membership.ts';
 import type { DirectionParts, Instance, SessionStart } from './instance.ts';
-import { PassivePeriod } from './passive-period.ts';
+import { type PassiveFacts, PassivePeriod } from './passive-period.ts';
 
 const FIND_MS = 200;
 const ENROL_MS = 500;
@@ -112,6 +112,10 @@ export class HaInstance implements Instance {
     };
   }
 
+  get passive(): PassiveFacts | undefined {
+    return this.#passive?.facts;
+  }
+
   feedOf(sourceId: bigint): Feed | undefined {
     return sourceId === this.#parts.sourceId ? this.#feed : undefined;
   }
@@ -151,6 +155,7 @@ export class HaInstance implements Instance {
       cluster,
       http: this.#http,
       takeover,
+      log: this.#parts.storage.log,
       follower: this.#follower,
       promoter,
       state,

@@ -21,6 +21,7 @@ import {
 } from '../cluster/standby-cluster.ts';
 import { notActive } from '../core/admission.ts';
 import {
+  type CampaignFacts,
   decidePassive,
   isSwitching,
   lendsVirtualMember,
@@ -30,6 +31,7 @@ import {
 } from '../core/role.ts';
 import type { FeedFollower } from '../ha/follower.ts';
 import type { TakeoverLink } from '../ha/takeover-link.ts';
+import { isLogComplete } from '../promote/failover-blocker.ts';
 import { readEndMarkers } from '../records/end-markers.ts';
 import { type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
 import { type Promoter, promotionStage } from './promoter.ts';
@@ -48,6 +50,7 @@ interface PassivePeriodOptions {
   readonly http: PeerHttp;
   /** undefined if a promotion has removed this instance's virtual members. */
   readonly takeover: TakeoverLink | undefined;
+  readonly log: { readonly lastIndex: number };
   readonly follower: FeedFollower;
   readonly promoter: Promoter;
   readonly state: () => State;
@@ -59,6 +62,13 @@ interface PassivePeriodOptions {
   readonly preferred: () => InstanceInfo | undefined;
   /** How long to refrain from campaigning, after takeovers that failed. */
   readonly backoffMs: number;
+}
+
+/** What a takeover for a failover would start from. */
+export interface PassiveFacts extends CampaignFacts {
+  readonly cluster: StandbyCluster;
+  readonly hasQuorum: boolean;
+  readonly hasCompleteLog: boolean;
 }
 
 /** One period as a passive instance: follows the active one, and acts on `decidePassive`. */
@@ -101,6 +111,18 @@ export class PassivePeriod {
     );
   }
 
+  /** undefined once the period has ended. */
+  get facts(): PassiveFacts | undefined {
+    if (this.#signal.aborted) return undefined;
+    const { takeover, log } = this.#options;
+    return {
+      ...this.#campaignFacts,
+      cluster: this.#cluster,
+      hasQuorum: takeover?.failure === undefined,
+      hasCompleteLog: isLogComplete(this.#summary?.requiredSourceIndex, log.lastIndex),
+    };
+  }
+
   async run(): Promise<Outcome> {
     const loop = (work: () => Promise<void>, delayMs: number): Promise<void> =>
       repeat(work, delayMs, this.#signal).finally(() => this.#end.abort());
@@ -119,6 +141,15 @@ export class PassivePeriod {
 
   get #cluster(): StandbyCluster {
     return this.#options.takeover?.cluster ?? this.#options.cluster;
+  }
+
+  get #campaignFacts(): CampaignFacts {
+    const { takeover, cluster } = this.#options;
+    const record = this.#summary?.learner === undefined ? 'none' : 'replicating';
+    return {
+      record: this.#summary?.hasEndedReplication ? 'ended' : record,
+      isPromotionListed: takeover === undefined || isBeingPromoted(cluster),
+    };
   }
 
   #decide(nowMs: number): void {
@@ -146,15 +177,13 @@ export class PassivePeriod {
   }
 
   #view(active: InstanceInfo | undefined, neededMs: number): PassiveView {
-    const { takeover, own, others, backoffMs, cluster } = this.#options;
+    const { takeover, own, others, backoffMs } = this.#options;
     const health = active?.active?.isImpaired ? 'impaired' : 'working';
-    const record = this.#summary?.learner === undefined ? 'none' : 'replicating';
     const { source, standby } = this.#unreachedMs;
     const reachedMs = active?.active?.isSourceLost ? Math.max(source, standby) : standby;
     return {
       active: active === undefined ? 'none' : health,
-      record: this.#summary?.hasEndedReplication ? 'ended' : record,
-      isPromotionListed: takeover === undefined || isBeingPromoted(cluster),
+      ...this.#campaignFacts,
       source: this.#source,
       turnMs: neededMs - campaignDelayMs(own(), others()),
       mayActiveRecover: performance.now() - reachedMs < TAKEOVER_GRACE_MS,

@@ -265,22 +265,33 @@ export type PassiveDecision =
   | 'elected-for-failover'
   | 'promotion-interrupted';
 
+export type CampaignFacts = Pick<PassiveView, 'record' | 'isPromotionListed'>;
+export type CampaignBlocker = 'unfinished-promotion' | 'promoted-elsewhere' | 'no-record';
+
+/** Returns what keeps a passive instance from campaigning for a failover. /status asks this too. */
+export function findCampaignBlocker(facts: CampaignFacts): CampaignBlocker | undefined {
+  if (facts.record === 'ended') return 'unfinished-promotion';
+  if (facts.isPromotionListed) return 'promoted-elsewhere';
+  return facts.record === 'none' ? 'no-record' : undefined;
+}
+
 /**
  * An instance campaigns only if it can reach the source or has been asked for a failover, so that
  * instances do not take turns while the source is down.
  */
 export function decidePassive(state: State, view: PassiveView): PassiveDecision {
-  const { active, record, turnMs } = view;
+  const { active, turnMs } = view;
   // A switchover leads both clusters itself, whichever instance runs it.
   if (active === 'working' || isSwitching(state)) return 'follow';
-  if (record === 'ended') {
+  const blocker = findCampaignBlocker(view);
+  if (blocker === 'unfinished-promotion') {
     if (active !== 'none') return 'follow';
     return turnMs >= RESUME_DELAY_MS ? 'promotion-interrupted' : 'wait';
   }
-  if (view.isPromotionListed) return 'report-promotion';
+  if (blocker === 'promoted-elsewhere') return 'report-promotion';
   const isRequested = state.promotion === 'waiting';
   const source = isRequested && state.undo?.isOffline ? 'unreachable' : view.source;
-  const isFailover = isRequested && source === 'unreachable' && record !== 'none';
+  const isFailover = isRequested && source === 'unreachable' && blocker === undefined;
   if (source !== 'reachable' && !isFailover) return 'wait';
   if (turnMs < 0 || (view.isBackingOff && !isRequested)) return 'wait';
   if (active === 'impaired' && view.mayActiveRecover && !isRequested) return 'wait';

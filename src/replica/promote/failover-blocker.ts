@@ -26,6 +26,11 @@ export function findFailoverBlocker(facts: Facts): FailoverBlocker | undefined {
   return facts.isLeading || facts.hasCompleteLog ? undefined : 'incompleteLog';
 }
 
+/** See `Promotable.hasCompleteLog`. */
+export function isLogComplete(requiredSourceIndex: number | undefined, lastIndex: number): boolean {
+  return requiredSourceIndex !== undefined && requiredSourceIndex <= lastIndex;
+}
+
 export function isUnseeded({ isLeading, confirmed, hasCompleteLog }: Facts): boolean {
   return isLeading && confirmed === 0 && !hasCompleteLog;
 }

@@ -81,6 +81,8 @@ export interface RecordSummary {
   readonly leader: bigint | undefined;
   /** The term of the log map's last span; 0 if there is no log map. */
   readonly lastTerm: number;
+  /** See `LogMap`; undefined without one that this release can use. */
+  readonly requiredSourceIndex: number | undefined;
   readonly members: readonly bigint[];
   /**
    * True if a promotion has ended replication, which cannot be undone. The rest of the promotion
@@ -106,6 +108,8 @@ export async function readRecordSummary(path: string): Promise<RecordSummary | u
     learner: HEX_ID.safeParse(seat).data,
     leader: HEX_ID.safeParse(leader).data,
     lastTerm: record.places?.spans.at(-1)?.term ?? 0,
+    requiredSourceIndex:
+      rules === REWRITE_RULES_VERSION ? record.places?.spans.at(-1)?.source : undefined,
     members: MEMBER_IDS.parse(members),
     hasEndedReplication: record.ended !== undefined,
     rehearsalMs: record.rehearsalMs,

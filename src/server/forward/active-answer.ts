@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { SyncerError } from '../../base/errors/errors.ts';
 import type { Context } from '../../config/context.ts';
 import { openRemote } from '../admin-client.ts';
 import type { Mode } from '../mode.ts';
@@ -8,7 +9,9 @@ import { Poll } from '../status/probes/poll.ts';
 import { identify } from './identify.ts';
 
 const POLL_MS = 3_000;
-const TIMEOUT_MS = 2_000;
+const STATUS = { path: '/status', timeoutMs: 2_000 };
+/** The other instance first waits for its `SpotCheck`. */
+const FRESH_STATUS = { path: '/status?fresh', timeoutMs: 5_000 };
 
 const OWN_YES = z.object({
   // Two instances that each take the other for the active one must not confirm each other.
@@ -28,14 +31,14 @@ const OTHER_ANSWER = z.object({
 /** A passive instance forwards a failover, so the receiving instance says whether one would work. */
 export class ActiveAnswer {
   readonly #context: Context;
-  readonly #mode: Pick<Mode, 'status' | 'haClusters'>;
+  readonly #mode: Pick<Mode, 'status' | 'haClusters' | 'confirmFailover'>;
   readonly #poll = new Poll<FailoverStatus>({
     subject: () => this.#receiver?.url,
-    read: url => this.#ask(url),
+    read: url => this.#ask(url, STATUS),
     intervalMs: POLL_MS,
   });
 
-  constructor(context: Context, mode: Pick<Mode, 'status' | 'haClusters'>) {
+  constructor(context: Context, mode: Pick<Mode, 'status' | 'haClusters' | 'confirmFailover'>) {
     this.#context = context;
     this.#mode = mode;
   }
@@ -53,18 +56,27 @@ export class ActiveAnswer {
     return this.#poll.start();
   }
 
+  /** Runs `Mode.confirmFailover` at the instance that would carry out the failover. */
+  async confirm(): Promise<void> {
+    const url = this.#receiver?.url;
+    if (url === undefined) return await this.#mode.confirmFailover();
+    const status = await this.#ask(url, FRESH_STATUS);
+    if (status.answer !== 'yes')
+      throw new SyncerError('PROMOTE_INCONSISTENT', `${url} reports that ${status.reason}`);
+  }
+
   get #receiver(): HaStatus['writer'] {
     const ha = this.#context.config.ha ? this.#mode.status().ha : undefined;
     return ha?.role === 'writer' ? undefined : (ha?.writer ?? ha?.preferred);
   }
 
-  async #ask(url: string): Promise<FailoverStatus> {
+  async #ask(url: string, request: typeof STATUS): Promise<FailoverStatus> {
     const { config, logger } = this.#context;
     const clusters = this.#mode.haClusters;
     if (clusters === undefined) return undecided('this instance has not joined the election yet');
     using other = await openRemote(config, logger, url);
     await identify(config, other, clusters);
-    const response = await other.call({ method: 'GET', path: '/status', timeoutMs: TIMEOUT_MS });
+    const response = await other.call({ method: 'GET', ...request });
     const summary = OWN_YES.safeParse(response).data?.overview.failover;
     if (summary !== undefined) return { answer: 'yes', via: { url, ...summary } };
     return (

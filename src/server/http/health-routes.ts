@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http';
 import { replyJson, replyText } from '../../base/http/reply.ts';
 import type { Metrics } from '../../base/metrics.ts';
 import { coalesce } from '../../base/util/coalesce.ts';
@@ -12,6 +13,10 @@ const RENDER_GAP_MS = 50;
 interface HealthSource {
   /** The body of /status. */
   status(): unknown;
+  /** Starts the checks that only a request for /status is worth. */
+  refresh?(): void;
+  /** Resolves once those have ended or are overdue. */
+  refreshed?(): Promise<void>;
   /** True if replication has caught up at least once and is still running. */
   ready(): boolean;
   /** True if a promotion has left this process with nothing to replicate. */
@@ -36,7 +41,7 @@ export function healthRoutes(metrics: Metrics, health: HealthSource): readonly R
       access: 'open',
       handle: (request, response) => {
         // Kubernetes stops a rolling update at the first pod that does not become ready.
-        const query = new URLSearchParams(request.url?.split('?')[1]);
+        const query = queryOf(request);
         const ready =
           health.ready() || (query.get('promoted') === 'ok' && health.promoted?.() === true);
         replyText(response, ready ? 200 : 503, ready ? 'ok\n' : `${health.reason()}\n`);
@@ -52,7 +57,15 @@ export function healthRoutes(metrics: Metrics, health: HealthSource): readonly R
       method: 'GET',
       path: '/status',
       access: 'open',
-      handle: (_, response) => replyJson(response, health.status()),
+      handle: async (request, response) => {
+        health.refresh?.();
+        if (queryOf(request).has('fresh')) await health.refreshed?.();
+        replyJson(response, health.status());
+      },
     },
   ];
+}
+
+function queryOf({ url }: IncomingMessage): URLSearchParams {
+  return new URLSearchParams(url?.split('?')[1]);
 }

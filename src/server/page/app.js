@@ -83,7 +83,7 @@ async function repeat(work, everyMs) {
 
 async function showStatus() {
   try {
-    const status = /** @type {Status} */ (await fetchJson('/status'));
+    const status = /** @type {Status} */ (await fetchJson('/status?fresh'));
     delete document.body.dataset.stale;
     current = status;
     render(status);

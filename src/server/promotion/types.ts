@@ -210,6 +210,8 @@ export interface PromotionFacts {
   readonly work?: RevisionWork | undefined;
   /** Set after replication has ended: true if the revision is being raised or has been. */
   readonly isRaised?: boolean;
+  /** True while replication retries a write that the destination has not accepted. */
+  readonly isWriteFailing?: boolean;
   /** The alarm that makes the destination reject writes, if any. */
   readonly alarm?: PromotionIssue | undefined;
   /** True if the destination user may compact; undefined = not checked. */

@@ -5,7 +5,7 @@ import {
   revisionTarget,
   unapplied,
 } from '../../../src/mirror/promote/revisions.ts';
-import { evaluatePromotion } from '../../../src/mirror/promote/verdict.ts';
+import { evaluatePromotion, findFailoverBlocker } from '../../../src/mirror/promote/verdict.ts';
 import type {
   PromotionFacts,
   PromotionRequest,
@@ -274,4 +274,13 @@ describe('the verdict', () => {
     const held = [{ code: 'AUTH_HELD' as const, what: 'auth enable: no user' }];
     expect(warningsOf({ held })).toBe('AUTH_HELD auth enable: no user');
   });
+});
+
+test('a dry run reports a failing write as /status does, and a failover is not refused for it', () => {
+  const facts = { ...HEALTHY, isWriteFailing: true };
+  const blockers = (dryRun: boolean) =>
+    evaluatePromotion(facts, { ...request, acceptLoss: true, dryRun }).hindrances;
+  expect(findFailoverBlocker(facts)?.text).toBe('the standby is not accepting writes');
+  expect(blockers(true)).toEqual([findFailoverBlocker(facts)]);
+  expect(blockers(false)).toEqual([]);
 });

@@ -31,6 +31,7 @@ test('a record is read back after a restart', async () => {
   expect(await readRecordSummary(path)).toEqual({
     learner: 3n,
     lastTerm: 5,
+    requiredSourceIndex: 20,
     members: of.members,
     hasEndedReplication: true,
   });
@@ -76,6 +77,7 @@ test('reads a record in the older format, which has no learner ID', async () => 
   expect(await readRecordSummary(path)).toEqual({
     learner: undefined,
     lastTerm: 5,
+    requiredSourceIndex: 20,
     members: [],
     hasEndedReplication: false,
   });
