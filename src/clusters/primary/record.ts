@@ -80,7 +80,13 @@ export function decodePrimaryRecord(value: Uint8Array): PrimaryRecord | undefine
 
 export const CLOSED = 'the primary record is closed to clients';
 
+/** Names both clusters, since the other may be down, and the primary may have no record or several. */
+export function confirmationCommand({ primary, standby }: Roles): string {
+  const other = standby === 0n ? '' : ` --cluster-id=${standby.toString(16)}`;
+  return `\`etcd-syncer promote --confirm-primary=${primary.toString(16)}${other}\``;
+}
+
 /** Tells the operator how to open a closed record. */
-export function describeClosed(primary: bigint): string {
-  return `${CLOSED}, because Kubernetes' API servers may hold revisions or watches of the old primary: stop all of them, run \`etcd-syncer promote --confirm-primary=${primary.toString(16)}\`, and start them again`;
+export function describeClosed(roles: Roles): string {
+  return `${CLOSED}, because Kubernetes' API servers may hold revisions or watches of the old primary: stop all of them, run ${confirmationCommand(roles)}, and start them again`;
 }

@@ -113,7 +113,7 @@ export function findProblem(
   }
   if (isLost)
     return `the primary record of epoch ${record.epoch} was deleted, or lost in a restore${remedy}`;
-  if (!record.isOpen) return describeClosed(record.primary);
+  if (!record.isOpen) return describeClosed(record);
   // A cluster that has just become a standby has a newer record than the service's status.
   if (primary === decision.primary || standbyState(pair, primary)) return undefined;
   return `the primary record names cluster ${record.primary.toString(16)}${remedy}`;

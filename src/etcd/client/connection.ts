@@ -87,6 +87,8 @@ export interface CallOptions {
   readonly large?: LargeCall | undefined;
   /** Whether it may be sent to several endpoints. By default, that is true of the read-only methods. */
   readonly isRepeatable?: boolean;
+  /** Waits for as long as the member answers keepalive pings. Http2Calls ignores it. */
+  readonly hasNoDeadline?: boolean;
 }
 
 interface UnaryCall<T> extends CallOptions {
@@ -383,7 +385,7 @@ export class EtcdConnection {
   }
 
   async #callOnce<T>(
-    { method, message, decoder, large }: UnaryCall<T>,
+    { method, message, decoder, large, hasNoDeadline }: UnaryCall<T>,
     token: string,
     maxMs = Number.POSITIVE_INFINITY,
   ): Promise<T> {
@@ -410,7 +412,7 @@ export class EtcdConnection {
         (bytes: Buffer) => bytes,
         message,
         metadataOf(token, this.requiresLeader),
-        { deadline: Date.now() + timeoutMs },
+        hasNoDeadline ? {} : { deadline: Date.now() + timeoutMs },
         callback,
       );
     });

@@ -128,6 +128,17 @@ export class EtcdClient extends EtcdConnection {
     return this.call('KV/Range', encodeRange(request), pb.RangeResponse, { large });
   }
 
+  /**
+   * Reads the first key of a range. etcd counts the whole range despite the limit, and sends nothing
+   * meanwhile, so only the point read before it has a deadline. That one proves the connection.
+   */
+  async firstInRange(request: RangeRequest): Promise<pb.IKeyValue | undefined> {
+    const [atStart] = (await this.range({ ...request, range_end: EMPTY_BYTES })).kvs;
+    if (atStart !== undefined) return atStart;
+    const message = encodeRange({ ...request, limit: 1 });
+    return (await this.call('KV/Range', message, pb.RangeResponse, { hasNoDeadline: true })).kvs[0];
+  }
+
   /** Reads single keys in one transaction. */
   readKeys(keys: readonly ByteString[]): Promise<pb.TxnRangesResponse> {
     const success = keys.map(key => ({ request_range: { key: fromByteString(key) } }));

@@ -26,9 +26,9 @@ export async function countKeys(
 
 /** True if the member that responds has a key with the prefix. It needs no leader. */
 export async function hasKeysUnder(
-  client: Pick<EtcdClient, 'range'>,
+  client: Pick<EtcdClient, 'firstInRange'>,
   prefix: ByteString,
 ): Promise<boolean> {
-  const request = { ...keysUnder(prefix), limit: 1, keys_only: true, serializable: true };
-  return (await client.range(request)).kvs?.length === 1;
+  const request = { ...keysUnder(prefix), keys_only: true, serializable: true };
+  return (await client.firstInRange(request)) !== undefined;
 }

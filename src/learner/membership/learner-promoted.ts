@@ -27,7 +27,7 @@ const MACHINE_ANNOTATION = 'cluster.x-k8s.io/machine';
  * none is recognized.
  */
 export async function detectManager(
-  client: Pick<EtcdClient, 'range'>,
+  client: Pick<EtcdClient, 'range' | 'firstInRange'>,
 ): Promise<string | undefined> {
   for (const [prefix, manager] of MANAGERS) {
     if (await hasKeysUnder(client, utf8ToByteString(prefix))) return manager;

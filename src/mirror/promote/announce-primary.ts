@@ -1,5 +1,6 @@
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
@@ -40,14 +41,14 @@ export async function announcePrimary(
 ): Promise<readonly PromotionIssue[]> {
   if (promotion.checkpoint.promoted?.isRehearsal) return [];
   try {
-    const { isOpen, primary } = await retry(() => writeRecord(context, promotion), {
+    const record = await retry(() => orAborted(writeRecord(context, promotion), signal), {
       logger: context.logger,
       signal,
       what: 'write the primary record',
       maxDelayMs: 2_000,
       isPermanent: ({ code }) => code !== 'DEST_UNREACHABLE',
     });
-    return isOpen ? [] : [{ text: describeClosed(primary) }];
+    return record.isOpen ? [] : [{ text: describeClosed(record) }];
   } catch (error) {
     signal.throwIfAborted();
     const { code, message } = toSyncerError(error);

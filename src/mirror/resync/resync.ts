@@ -137,7 +137,7 @@ async function refuseOtherDestination(
   await cluster.requireOneCluster({ isNew: true });
   const formerId = (await cluster.storedId()) ?? clusterId;
   if (formerId === clusterId || !(await hasKeysUnder(client, '' as ByteString))) return;
-  const text = `the destination was cluster ${formerId.toString(16)}, but its endpoints now lead to cluster ${clusterId.toString(16)}, which has keys. If that is the new standby, run \`etcd-syncer reset\`, and repeat this command`;
+  const text = `the destination was cluster ${formerId.toString(16)}, but its endpoints now lead to cluster ${clusterId.toString(16)}, which has keys. If that is the new standby, stop the service, run \`etcd-syncer reset\`, and repeat this command`;
   throw new SyncerError('DEST_NOT_EMPTY', text);
 }
 

@@ -13,15 +13,13 @@ import {
   warnIfClosed,
 } from './primary-entry.ts';
 
-/** The primary record that a session writes when it promotes its standby. No method rejects. */
+/** The primary record that a session writes when it promotes its standby. Only an abort makes a method reject. */
 export class Announcement {
   readonly #context: Context;
   readonly #session: ReplicaSession;
   #highestEpoch = 0;
   #isMarked = false;
   #isKubernetes = false;
-  /** Only a promotion that may mislead its clients waits for it. */
-  #detecting: Promise<void> | undefined;
 
   constructor(context: Context, session: ReplicaSession) {
     this.#context = context;
@@ -30,7 +28,6 @@ export class Announcement {
 
   /** Learns the current epoch from the standby. Call it before clients have to wait. */
   async prepare(): Promise<void> {
-    this.#detecting = this.#detect();
     this.#raise(await nextStandbyEpoch(this.#context, this.#session.clientPorts, this.#roles));
   }
 
@@ -50,7 +47,12 @@ export class Announcement {
       logger.warn({ reason: errorText(error) }, 'could not read how the promotion began');
       this.#isMarked = true;
     }
-    if (this.#mayMislead) await (this.#detecting ?? this.#detect());
+  }
+
+  /** Searches for Kubernetes' keys if the record depends on them. That is known after `load` and the watch reset. */
+  async inspectData(signal: AbortSignal): Promise<void> {
+    if (!this.#mayMislead) return;
+    this.#isKubernetes = await detectKubernetes(this.#context, this.#session.clientPorts, signal);
   }
 
   /** Returns the raft entry. */
@@ -78,10 +80,6 @@ export class Announcement {
 
   get #mayMislead(): boolean {
     return this.#isMarked || this.#session.watchReset.failure !== undefined;
-  }
-
-  async #detect(): Promise<void> {
-    this.#isKubernetes = await detectKubernetes(this.#context, this.#session.clientPorts);
   }
 
   #raise(epoch: number): void {

@@ -1,6 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
-import { toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
-import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../../clusters/kubernetes.ts';
+import { toByteString } from '../../base/model/bytes.ts';
+import { DEFAULT_NAMESPACE_KEY, hasKubernetesKeys } from '../../clusters/kubernetes.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import {
   describeClosed,
@@ -27,10 +27,7 @@ import type { ClientPortsOptions } from '../peer/client-ports.ts';
 
 const READ_TIMEOUT_MS = 1_000;
 /** For a standby that cannot be read. To compare a whole prefix, etcd would load all its values. */
-const KUBERNETES_KEYS = [
-  toByteString(KUBERNETES_KEY),
-  utf8ToByteString(`${KUBERNETES_PREFIX}namespaces/default`),
-];
+const KUBERNETES_KEYS = [toByteString(KUBERNETES_KEY), DEFAULT_NAMESPACE_KEY];
 
 /**
  * Encodes the transaction that stores a promotion's record.
@@ -55,19 +52,25 @@ export function encodePrimaryTxn(
   return txn.finish();
 }
 
-/** Returns false if the standby does not show its keys in time. Needs no leader, and never rejects. */
+/**
+ * Waits for as long as a member is searching. Returns false if none can be read, which leaves the
+ * decision to `KUBERNETES_KEYS`. Needs no leader, and rejects only if the signal is aborted.
+ */
 export async function detectKubernetes(
   context: Context,
   options: ClientPortsOptions,
+  signal: AbortSignal,
 ): Promise<boolean> {
   const read = (client: EtcdClient): Promise<boolean> => {
     client.requiresLeader = false;
     return hasKubernetesKeys(client, keyFilterOf(context.config), { serializable: true });
   };
+  context.logger.info("searching the standby for Kubernetes' keys");
   try {
-    return await readAtAnyMember(context, options, read, AbortSignal.timeout(READ_TIMEOUT_MS));
+    return await readAtAnyMember(context, options, read, signal);
   } catch (error) {
-    context.logger.info({ reason: errorText(error) }, "could not search for Kubernetes' keys");
+    signal.throwIfAborted();
+    context.logger.warn({ reason: errorText(error) }, "could not search for Kubernetes' keys");
     return false;
   }
 }
@@ -110,5 +113,5 @@ export async function warnIfClosed(
 ): Promise<readonly string[]> {
   const record = await readStandbyRecord(context, options, roles);
   if (record?.isOpen) return [];
-  return [`${record ? '' : 'if this cluster serves Kubernetes, '}${describeClosed(roles.primary)}`];
+  return [`${record ? '' : 'if this cluster serves Kubernetes, '}${describeClosed(roles)}`];
 }

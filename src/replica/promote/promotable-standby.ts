@@ -336,6 +336,7 @@ export class PromotableStandby implements Promotable {
       );
       await node.promotion.resetWatches(until);
       await loading;
+      if (cause === 'promotion' && !this.isRehearsal) await this.#announcement.inspectData(until);
       await node.promotion.transferLeadership(lastRequests, until, options);
       await untilAborted(until);
       if (!removed.aborted) running.throwIfAborted();

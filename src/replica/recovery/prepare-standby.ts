@@ -90,7 +90,6 @@ export class StandbyPreparation {
       );
     const roles = { primary: ports.clusterId, standby: this.#source };
     const epoch = nextStandbyEpoch(this.#context, this.#options.clientPorts, roles);
-    const detecting = detectKubernetes(this.#context, this.#options.clientPorts);
     await this.#skipRevisions(revision);
     await this.#resetWatches(mark?.step === 'resetting');
     const record = { ...roles, epoch: await epoch, cause: 'promotion' } as const;
@@ -98,7 +97,8 @@ export class StandbyPreparation {
       this.#context.config.checkpointPrefix,
       record,
       this.mayMislead,
-      this.mayMislead && (await detecting),
+      this.mayMislead &&
+        (await detectKubernetes(this.#context, this.#options.clientPorts, leader.signal)),
     );
     return await leader.commit([txnAsRoot(txn, this.#requestId()), this.#encodeMark('releasing')]);
   }

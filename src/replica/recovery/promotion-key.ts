@@ -80,6 +80,7 @@ export async function promoteRehearsalKey(
   context: Context,
   options: ClientPortsOptions,
   record: PromotionKey,
+  signal: AbortSignal,
 ): Promise<void> {
   using ports = new ClientPorts(context, options);
   const key = promotionKeyOf(context.config);
@@ -87,7 +88,7 @@ export async function promoteRehearsalKey(
   const roles = { primary: record.standby, standby: record.source };
   const [epoch, isKubernetes] = await Promise.all([
     nextStandbyEpoch(context, options, roles),
-    detectKubernetes(context, options),
+    detectKubernetes(context, options, signal),
   ]);
   const primary = { ...roles, epoch, cause: 'promotion' } as const;
   await tryEachPort((await ports.find()).flat(), async client => {

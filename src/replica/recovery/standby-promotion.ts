@@ -251,7 +251,7 @@ export class ReplicaStandbyPromotion {
     const record = isFree ? await readPromotionKey(this.#context, clientPorts) : undefined;
     if (record === undefined) this.#awaitStableLists('the members list too few virtual members');
     if (record !== undefined) {
-      if (record.isRehearsal) await this.#promoteRehearsal(record, clientPorts);
+      if (record.isRehearsal) await this.#promoteRehearsal(record, clientPorts, signal);
       else if (this.#source === 0n)
         this.#outcome = { promoted_before: true, promoted_at: record.promotedAt, complete: false };
       this.#source = record.source;
@@ -270,7 +270,11 @@ export class ReplicaStandbyPromotion {
     await this.#release(survey, signal);
   }
 
-  async #promoteRehearsal(record: PromotionKey, clientPorts: ClientPortsOptions): Promise<void> {
+  async #promoteRehearsal(
+    record: PromotionKey,
+    clientPorts: ClientPortsOptions,
+    signal: AbortSignal,
+  ): Promise<void> {
     const problem = "the standby holds a rehearsal's writes, and lacks the source's since it began";
     if (!this.#acceptsIncomplete) {
       const text = `${problem}: promote with etcd-syncer's data directory instead, or add --accept-incomplete`;
@@ -290,7 +294,7 @@ export class ReplicaStandbyPromotion {
         `could not record the end of the rehearsal in the membership (${errorText(error)}): empty the data directory of each etcd-syncer instance before it starts again`,
       ),
     );
-    await promoteRehearsalKey(this.#context, clientPorts, record);
+    await promoteRehearsalKey(this.#context, clientPorts, record, signal);
   }
 
   async #release(survey: Survey, signal: AbortSignal, successor?: Successor): Promise<void> {

@@ -3,7 +3,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { startRepeating } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
-import type { PrimaryRecord } from '../../clusters/primary/record.ts';
+import { confirmationCommand, type PrimaryRecord } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 
@@ -37,7 +37,7 @@ export async function announceUndo(
   } catch (error) {
     undo.halt.throwIfAborted();
     if (overtaken.signal.aborted) return;
-    const text = `could not write the primary record: fix the cause, and run \`etcd-syncer promote --confirm-primary=${record.primary.toString(16)}\``;
+    const text = `could not write the primary record: fix the cause, and run ${confirmationCommand(record)}`;
     logger.error({ reason: errorText(error) }, text);
   }
 }

@@ -178,6 +178,10 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
           isReplica ? '--keep-watches' : '--bump-limit=0',
         ]);
         expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
+        // With a former partner's record, the lost cluster's ID no longer follows from the records.
+        const roles = { primary: pair.standbyId, standby: '1' };
+        const former = { format: 1, epoch: 1, ...roles, cause: 'promotion', open: true };
+        await run(standby, `put ${PREFIX}primary/1-${pair.standbyId} ${JSON.stringify(former)}`);
         await runSuggestion(output);
         if (syncer.isRunning)
           await syncer.until(({ promotion }) => !JSON.stringify(promotion).includes('is closed'));

@@ -48,6 +48,28 @@ test('renews a token on which a server restored from a backup hangs', async () =
   expect(logins).toBe(2);
 });
 
+test('waits beyond its deadline for the first key of a range', async () => {
+  useFakeClock();
+  const key = Buffer.from('b');
+  const endpoint = await fakeMember({
+    'KV/Range': request => {
+      const isPoint = pb.RangeRequest.decode(request).range_end.length === 0;
+      if (!isPoint) vi.advanceTimersByTime(10 * DEADLINE_MS);
+      return pb.RangeResponse.encode({ kvs: isPoint ? [] : [{ key }] }).finish();
+    },
+  });
+  using client = new EtcdClient({
+    endpoints: [endpoint],
+    tls: undefined,
+    user: undefined,
+    password: undefined,
+    deadlineMs: DEADLINE_MS,
+  });
+  const range = { key: Buffer.from('a'), range_end: Buffer.from('c') };
+  expect(await client.firstInRange(range)).toMatchObject({ key });
+  await expect(client.range(range)).rejects.toMatchObject({ code: 'DEST_UNREACHABLE' });
+});
+
 test('passes its token to its other connections, but not to another user', async () => {
   // A fenced cluster accepts a token, but cannot issue another.
   const logins: string[] = [];
