@@ -64,12 +64,13 @@ export class FailoverReadiness {
     return this.#poll.start();
   }
 
-  /** See `Mode.confirmFailover`. It uses a client that has already logged in. */
+  /** See `Mode.confirmFailover`. */
   async confirm(): Promise<void> {
     const { config } = this.#context;
     const sourceId = await this.#readSourceId();
-    const client = this.#writing?.destination.client ?? this.#client;
-    if (client === undefined) throw new SyncerError('DEST_UNREACHABLE', 'it is not connected');
+    const pipeline = this.#writing;
+    // On the writer's connection, a request would wait behind a backlog.
+    const client = pipeline?.isDrained ? pipeline.destination.client : await this.#connect();
     const [alarm] = await Promise.all([
       findAlarm(client, config.checkpointPrefix),
       requireCheckpoint(client, keyFilterOf(config), sourceId),
@@ -100,6 +101,15 @@ export class FailoverReadiness {
     return value ?? undecided('the standby has not been checked yet');
   }
 
+  async #connect(): Promise<EtcdClient> {
+    if (this.#client !== undefined) return this.#client;
+    const client = await destinationCluster(this.#context).connect();
+    // The poll and `confirm` may both have been connecting.
+    this.#client ??= client;
+    if (this.#client !== client) client.close();
+    return this.#client;
+  }
+
   async #readSourceId(): Promise<bigint> {
     const sourceId = await this.#context.config.dataDir.clusterId();
     if (sourceId === undefined)
@@ -110,8 +120,7 @@ export class FailoverReadiness {
   async #inspect(): Promise<FailoverStatus> {
     const { config } = this.#context;
     const sourceId = await this.#readSourceId();
-    this.#client ??= await destinationCluster(this.#context).connect();
-    const client = this.#client;
+    const client = await this.#connect();
     const alarm = await findAlarm(client, config.checkpointPrefix);
     if (alarm !== undefined) return answerTo(alarm);
     const checkpoint = await readStandby(client, keyFilterOf(config), sourceId);

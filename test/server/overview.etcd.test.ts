@@ -129,7 +129,9 @@ test.each(['mirror', 'replica'] as const)(
         using _slow = await (mode === 'mirror' ? slowDownLinks() : buildBacklog());
         const lagging = await reach(
           'lagging',
-          ({ lag, destination }) => !destination.blocked && (lag.seconds > 5 || mode === 'replica'),
+          ({ lag, destination, failover }) =>
+            !destination.blocked &&
+            (mode === 'mirror' ? lag.seconds > 5 : failover?.answer === 'yes'),
         );
         expect(lagging).toMatchObject({ primary: { text: EAST }, failover: { answer: 'yes' } });
       }
