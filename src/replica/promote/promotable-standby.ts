@@ -30,6 +30,7 @@ import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import { CLIENT_WRITES, type DirectWrite, isClientWrite } from '../session/direct-writes.ts';
 import type { TransferOptions } from '../session/leader-steps.ts';
 import type { ReplicaSession } from '../session/session.ts';
+import { isLogComplete } from './failover-blocker.ts';
 import { Announcement } from './announcement.ts';
 import type { Promotable } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
@@ -126,7 +127,7 @@ export class PromotableStandby implements Promotable {
 
   get hasCompleteLog(): boolean {
     const { requiredSourceIndex } = this.#session.node.leader;
-    return requiredSourceIndex !== undefined && requiredSourceIndex <= this.#session.log.lastIndex;
+    return isLogComplete(requiredSourceIndex, this.#session.log.lastIndex);
   }
 
   get isMajorityCaughtUp(): boolean {
