@@ -7,7 +7,8 @@ import type { PromotionRequest, PromotionStatus } from '../../server/promotion/t
 import type { State } from '../../storage/state/state.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import { rehearsalWarnings } from '../rehearsal/standby-use.ts';
-import { type Facts, isFatalSourceError, refuseDuringRehearsal } from '../role.ts';
+import { refuseDuringRehearsal } from '../admission.ts';
+import { type Facts, isFatalSourceError } from '../role.ts';
 import type { Source } from '../source/source.ts';
 import { checkDestinationCompaction } from './compaction-check.ts';
 import { type OfflinePromotionTarget, promoteOffline } from './promote-offline.ts';
