@@ -50,7 +50,10 @@ function filesOf(tier: Tier): string[] {
   return FILES.filter(file => file.tier === tier).map(({ path }) => path);
 }
 
-const TAGS = [...TIERS.map(name => ({ name })), ...requirements()];
+/** With a retry, a race that loses data in one run of five would fail only one run of 25. */
+const DATA_SAFETY = { name: 'data-safety', retry: 0 };
+
+const TAGS = [...TIERS.map(name => ({ name })), DATA_SAFETY, ...requirements()];
 
 /** The nightly run repeats the other tiers, on every release. */
 function project(name: ReturnType<typeof projectOf>) {

@@ -13,6 +13,12 @@ defaults:
     shell: bash
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
+  nightly:
+    uses: ./.github/workflows/nightly.yml
+
   package:
     runs-on: ubuntu-latest
     timeout-minutes: 30
@@ -56,7 +62,7 @@ jobs:
         run: libexec/node --eval 'require("lmdb")'
 
   publish:
-    needs: install
+    needs: [ci, nightly, install]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     permissions:
