@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import {
   cpSync,
@@ -16,6 +16,7 @@ import { parse } from 'yaml';
 import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
 import { FaultLink } from '../kit/fault-link.ts';
+import { longTest } from '../kit/long.ts';
 import { servicesUnder } from '../kit/main-file.ts';
 import { Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
@@ -116,89 +117,104 @@ describe.each([
     await site.expectReplication(result);
   });
 
-  test("clusters with kubeadm's certificates and separate CAs replicate with six flags", async () => {
+  longTest(
+    "clusters with kubeadm's certificates and separate CAs replicate with six flags",
+    async () => {
+      const site = await setUp({ hasPki: true });
+      await site.source.etcdctl(['put', key, 'value']);
+      const result = await site.init(...PKI, '--issue-certificates');
+      expect(result.output).not.toContain('WARNING');
+      expect(site.written()).toMatchObject({ mode });
+      expect(site.text()).not.toMatch(/\/(primary|standby)\//);
+      expect(await site.exec(['preflight', '--config=etcd-syncer.yaml'])).toMatchObject({
+        code: 0,
+      });
+      await site.expectReplication(result);
+    },
+  );
+
+  longTest(
+    'with auth at the source, the password goes to a private file, and the standby gets auth',
+    async () => {
+      const site = await setUp({ hasPki: true });
+      await site.source.etcdctl(['put', key, 'value']);
+      await enableAuth(site.source);
+      const flags = [...PKI, '--issue-certificates'];
+      expect(await site.init(...flags)).toEqual({
+        code: 2,
+        output: expect.stringContaining('set --source-user'),
+      });
+      const wrong = await site.init(...flags, '--source-user=root:wrong');
+      expect(wrong.output).toContain('SOURCE_UNAUTHORISED');
+      expect(readdirSync(site.dir)).toEqual(['primary', 'standby']);
+
+      const result = await site.exec(['init', ...site.endpoints, ...flags], {
+        ETCDCTL_USER: `root:${PASSWORD}`,
+      });
+      expect(result.output + site.text()).not.toContain('horse');
+      expect(statSync(String(site.written()['source-password-file'])).mode & 0o777).toBe(0o600);
+      site.dest.ctlFlags = [...site.dest.ctlFlags, '--user=root', `--password=${PASSWORD}`];
+      await site.expectReplication(result, async () =>
+        (await site.dest.etcdctl(['auth', 'status'])).includes('true'),
+      );
+    },
+  );
+});
+
+longTest(
+  'without the CA keys, a second run picks up the signed certificates',
+  {
+    tags: ['openssl'],
+  },
+  async () => {
     const site = await setUp({ hasPki: true });
-    await site.source.etcdctl(['put', key, 'value']);
-    const result = await site.init(...PKI, '--issue-certificates');
-    expect(result.output).not.toContain('WARNING');
-    expect(site.written()).toMatchObject({ mode });
-    expect(site.text()).not.toMatch(/\/(primary|standby)\//);
-    expect(await site.exec(['preflight', '--config=etcd-syncer.yaml'])).toMatchObject({ code: 0 });
+    await site.source.etcdctl(['put', KUBERNETES_KEY, 'value']);
+    for (const name of ['primary', 'standby'])
+      cpSync(join(site.dir, name, 'ca.crt'), join(site.dir, `${name}-ca`, 'ca.crt'));
+    const flags = PKI.map(flag => `${flag}-ca`);
+    const first = await site.init(...flags);
+    expect(first.code).toBe(3);
+    expect(readdirSync(site.dir)).not.toContain('etcd-syncer.yaml');
+    expect(await site.init(...flags)).toEqual(first);
+    const [forSource = '', forDest = ''] = first.output.match(/openssl x509 .*/g) ?? [];
+    await runCommand('sh', ['-c', forSource], { cwd: join(site.dir, 'primary') });
+    await runCommand('sh', ['-c', forDest], { cwd: join(site.dir, 'standby') });
+    await site.expectReplication(await site.init(...flags));
+  },
+);
+
+longTest(
+  "a manager's source is watched with etcdctl's variables, and a learner needs more",
+  async () => {
+    const site = await setUp({ hasPki: true });
+    const env = {
+      ETCDCTL_ENDPOINTS: site.source.endpoints.join().replace('https://', ''),
+      ETCDCTL_CACERT: 'primary/ca.crt',
+      ETCDCTL_CERT: 'primary/healthcheck-client.crt',
+      ETCDCTL_KEY: 'primary/healthcheck-client.key',
+    };
+    expect((await site.init()).output).toContain('set --source-pki');
+    expect((await site.init(...PKI)).output).toContain('add --issue-certificates');
+    const args = [
+      'init',
+      `--dest-endpoints=${site.dest.endpoints}`,
+      '--dest-pki=standby',
+      '--issue-certificates',
+    ];
+    expect((await site.exec(args, env)).output).toContain('peer ports use TLS: set --source-pki');
+
+    await site.source.etcdctl(['put', '/registry/minions/a', 'k8s cluster.x-k8s.io/machine']);
+    const result = await site.exec(args, env);
+    expect(result.output).toContain('Cluster API');
+    expect(site.written()).toMatchObject({
+      source: 'watch',
+      'source-cacert': join(site.dir, 'primary/ca.crt'),
+    });
     await site.expectReplication(result);
-  });
+  },
+);
 
-  test('with auth at the source, the password goes to a private file, and the standby gets auth', async () => {
-    const site = await setUp({ hasPki: true });
-    await site.source.etcdctl(['put', key, 'value']);
-    await enableAuth(site.source);
-    const flags = [...PKI, '--issue-certificates'];
-    expect(await site.init(...flags)).toEqual({
-      code: 2,
-      output: expect.stringContaining('set --source-user'),
-    });
-    const wrong = await site.init(...flags, '--source-user=root:wrong');
-    expect(wrong.output).toContain('SOURCE_UNAUTHORISED');
-    expect(readdirSync(site.dir)).toEqual(['primary', 'standby']);
-
-    const result = await site.exec(['init', ...site.endpoints, ...flags], {
-      ETCDCTL_USER: `root:${PASSWORD}`,
-    });
-    expect(result.output + site.text()).not.toContain('horse');
-    expect(statSync(String(site.written()['source-password-file'])).mode & 0o777).toBe(0o600);
-    site.dest.ctlFlags = [...site.dest.ctlFlags, '--user=root', `--password=${PASSWORD}`];
-    await site.expectReplication(result, async () =>
-      (await site.dest.etcdctl(['auth', 'status'])).includes('true'),
-    );
-  });
-});
-
-test('without the CA keys, a second run picks up the signed certificates', {
-  tags: ['openssl'],
-}, async () => {
-  const site = await setUp({ hasPki: true });
-  await site.source.etcdctl(['put', KUBERNETES_KEY, 'value']);
-  for (const name of ['primary', 'standby'])
-    cpSync(join(site.dir, name, 'ca.crt'), join(site.dir, `${name}-ca`, 'ca.crt'));
-  const flags = PKI.map(flag => `${flag}-ca`);
-  const first = await site.init(...flags);
-  expect(first.code).toBe(3);
-  expect(readdirSync(site.dir)).not.toContain('etcd-syncer.yaml');
-  expect(await site.init(...flags)).toEqual(first);
-  const [forSource = '', forDest = ''] = first.output.match(/openssl x509 .*/g) ?? [];
-  await runCommand('sh', ['-c', forSource], { cwd: join(site.dir, 'primary') });
-  await runCommand('sh', ['-c', forDest], { cwd: join(site.dir, 'standby') });
-  await site.expectReplication(await site.init(...flags));
-});
-
-test("a manager's source is watched with etcdctl's variables, and a learner needs more", async () => {
-  const site = await setUp({ hasPki: true });
-  const env = {
-    ETCDCTL_ENDPOINTS: site.source.endpoints.join().replace('https://', ''),
-    ETCDCTL_CACERT: 'primary/ca.crt',
-    ETCDCTL_CERT: 'primary/healthcheck-client.crt',
-    ETCDCTL_KEY: 'primary/healthcheck-client.key',
-  };
-  expect((await site.init()).output).toContain('set --source-pki');
-  expect((await site.init(...PKI)).output).toContain('add --issue-certificates');
-  const args = [
-    'init',
-    `--dest-endpoints=${site.dest.endpoints}`,
-    '--dest-pki=standby',
-    '--issue-certificates',
-  ];
-  expect((await site.exec(args, env)).output).toContain('peer ports use TLS: set --source-pki');
-
-  await site.source.etcdctl(['put', '/registry/minions/a', 'k8s cluster.x-k8s.io/machine']);
-  const result = await site.exec(args, env);
-  expect(result.output).toContain('Cluster API');
-  expect(site.written()).toMatchObject({
-    source: 'watch',
-    'source-cacert': join(site.dir, 'primary/ca.crt'),
-  });
-  await site.expectReplication(result);
-});
-
-test('a destination with keys needs a decision, and its limits are measured', async () => {
+longTest('a destination with keys needs a decision, and its limits are measured', async () => {
   const site = await setUp({
     destination: { flags: ['--max-txn-ops=100', '--max-request-bytes=1048576'] },
   });
@@ -216,7 +232,7 @@ test('a destination with keys needs a decision, and its limits are measured', as
   expect((await site.init('--out=again.yaml')).output).toContain('Wrote');
 });
 
-test.each(['mirror', 'replica'])(
+longTest.each(['mirror', 'replica'])(
   "the standby's URL among the source's fails in %s mode",
   async mode => {
     const { source, dest, exec } = await setUp();
@@ -232,18 +248,21 @@ test.each(['mirror', 'replica'])(
   },
 );
 
-test('replica mode on a used cluster ends with the command that replaces its data', async () => {
-  const site = await setUp();
-  for (const cluster of [site.source, site.dest])
-    await cluster.etcdctl(['put', KUBERNETES_KEY, 'value']);
-  expect((await site.init()).output).toContain('--mode=replica');
-  const { code, output } = await site.init('--mode=replica');
-  expect(code).toBe(3);
-  const [, next = ''] = /^ {2}etcd-syncer (adopt .*)$/m.exec(output) ?? [];
-  expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
-});
+longTest(
+  'replica mode on a used cluster ends with the command that replaces its data',
+  async () => {
+    const site = await setUp();
+    for (const cluster of [site.source, site.dest])
+      await cluster.etcdctl(['put', KUBERNETES_KEY, 'value']);
+    expect((await site.init()).output).toContain('--mode=replica');
+    const { code, output } = await site.init('--mode=replica');
+    expect(code).toBe(3);
+    const [, next = ''] = /^ {2}etcd-syncer (adopt .*)$/m.exec(output) ?? [];
+    expect(await site.exec([...next.split(' '), '--yes'])).toMatchObject({ code: 0 });
+  },
+);
 
-test('an existing file is kept, and preflight warns of auth without --dest-user', async () => {
+longTest('an existing file is kept, and preflight warns of auth without --dest-user', async () => {
   const site = await setUp();
   writeFileSync(join(site.dir, 'etcd-syncer.yaml'), 'mine');
   expect(await site.init()).toEqual({
@@ -266,7 +285,7 @@ test('an existing file is kept, and preflight warns of auth without --dest-user'
   expect(await preflight()).toMatch(/WARNING +destination login +AUTH_HELD.*--dest-user/);
 });
 
-test('a peer port and swapped folders are named as the likely mistake', async () => {
+longTest('a peer port and swapped folders are named as the likely mistake', async () => {
   const { exec, init, dest } = await setUp({ hasPki: true });
   const swapped = await init('--source-pki=standby', '--dest-pki=primary', '--issue-certificates');
   expect(swapped.output).toMatch(/TLS_UNTRUSTED.*not swapped/s);
@@ -278,7 +297,7 @@ test('a peer port and swapped folders are named as the likely mistake', async ()
   expect((await exec(['init', ...peer])).output).toContain('2380 is usually a peer port');
 });
 
-test("replaces a load balancer's address with the source's own", async () => {
+longTest("replaces a load balancer's address with the source's own", async () => {
   const { source, dest, exec, written } = await setUp();
   await using balancer = await FaultLink.start(source.endpoints[0]);
   const { output } = await exec([

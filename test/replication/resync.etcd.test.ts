@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { describe, expect, test } from 'vitest';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';

@@ -1,4 +1,4 @@
-// @module-tag nightly
+// @module-tag ci
 
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,6 +6,7 @@ import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
+import { longTest } from '../../kit/long.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
 import type { Syncer } from '../../kit/syncer.ts';
@@ -103,35 +104,40 @@ test('an undo saves the writes of the standby, and makes the revisions equal aga
   await succeed(pair, 'switchover', '--yes');
 });
 
-test("a failover has the source's writes, although a member of the standby is down", async () => {
-  await using pair = await replicating({ size: 3 });
-  using _ = await watchStandby(pair);
-  await rehearse(pair);
-  using watch = await watchStandby(pair);
-  const rehearsed = await revisionAt(pair);
-  await kill(pair.source);
-  await pair.members[2]?.stop('SIGKILL');
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await pair.syncer.until(
-    ({ phase, positions }) => phase === 'rehearsing' && positions.received > 0,
-  );
-  await until(
-    () => succeed(pair, 'promote', '--accept-loss', '--dry-run').then(Boolean),
-    'a leader',
-  );
-  expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('cannot take over');
+longTest(
+  "a failover has the source's writes, although a member of the standby is down",
+  async () => {
+    await using pair = await replicating({ size: 3 });
+    using _ = await watchStandby(pair);
+    await rehearse(pair);
+    using watch = await watchStandby(pair);
+    const rehearsed = await revisionAt(pair);
+    await kill(pair.source);
+    await pair.members[2]?.stop('SIGKILL');
+    await pair.syncer.kill();
+    pair.syncer.start();
+    await pair.syncer.until(
+      ({ phase, positions }) => phase === 'rehearsing' && positions.received > 0,
+    );
+    await until(
+      () => succeed(pair, 'promote', '--accept-loss', '--dry-run').then(Boolean),
+      'a leader',
+    );
+    expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain(
+      'cannot take over',
+    );
 
-  await succeed(pair, 'promote', '--accept-loss');
-  await expectSourceData(pair);
-  await until(watch.isCancelled, 'the watch to be cancelled');
-  expect(await revisionAt(pair)).toBeGreaterThan(rehearsed);
-  pair.members[2]?.start();
-  const read = () => pair.ctl(['get', 'only-', '--prefix'], pair.members[2]);
-  await until(async () => (await read()) === 'only-source\ny\n', 'the member to catch up');
-});
+    await succeed(pair, 'promote', '--accept-loss');
+    await expectSourceData(pair);
+    await until(watch.isCancelled, 'the watch to be cancelled');
+    expect(await revisionAt(pair)).toBeGreaterThan(rehearsed);
+    pair.members[2]?.start();
+    const read = () => pair.ctl(['get', 'only-', '--prefix'], pair.members[2]);
+    await until(async () => (await read()) === 'only-source\ny\n', 'the member to catch up');
+  },
+);
 
-test.for(['adopting', 'saving', 'seeding'])(
+longTest.for(['adopting', 'saving', 'seeding'])(
   'a failover follows an undo that lost the source and its process while %s',
   async step => {
     await using pair = await replicating();
@@ -146,18 +152,21 @@ test.for(['adopting', 'saving', 'seeding'])(
   },
 );
 
-test("a failover does not need the login that a rehearsal's client has locked out", async () => {
-  await using pair = await replicating();
-  await rehearse(pair);
-  await pair.ctl(['user', 'add', 'root:unknown']);
-  await pair.ctl(['auth', 'enable']);
-  expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('cannot be saved');
-  await kill(pair.source);
-  await succeed(pair, 'promote', '--accept-loss');
-  await expectSourceData(pair);
-});
+longTest(
+  "a failover does not need the login that a rehearsal's client has locked out",
+  async () => {
+    await using pair = await replicating();
+    await rehearse(pair);
+    await pair.ctl(['user', 'add', 'root:unknown']);
+    await pair.ctl(['auth', 'enable']);
+    expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('cannot be saved');
+    await kill(pair.source);
+    await succeed(pair, 'promote', '--accept-loss');
+    await expectSourceData(pair);
+  },
+);
 
-test('a failover leaves a rebuilt source alone', async () => {
+longTest('a failover leaves a rebuilt source alone', async () => {
   await using pair = await replicating();
   await rehearse(pair);
   await recreate(pair.source);
@@ -166,7 +175,7 @@ test('a failover leaves a rebuilt source alone', async () => {
   expect((await pair.source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
 });
 
-test('a new data directory continues the rehearsal', async () => {
+longTest('a new data directory continues the rehearsal', async () => {
   await using pair = await replicating();
   await rehearse(pair);
   await pair.syncer.kill();
@@ -177,7 +186,7 @@ test('a new data directory continues the rehearsal', async () => {
   await pair.untilEqual();
 });
 
-test('a new base replaces a log that fills up', async () => {
+longTest('a new base replaces a log that fills up', async () => {
   await using pair = await replicating({ syncerArgs: ['--log-max-size=16MiB'] });
   await rehearse(pair);
   const client = new Etcd3({ hosts: pair.source.endpoints[0] ?? '' });
@@ -207,14 +216,14 @@ test("a real promotion is taken back only with the standby's cluster ID", async 
   expect(await succeed(pair, 'promote', '--undo', '--yes')).toContain('is not promoted');
 });
 
-test('refuses while clients write through the standby', async () => {
+longTest('refuses while clients write through the standby', async () => {
   await using pair = await replicating({ syncerArgs: ['--forward-writes'] });
   await pair.ctl(['put', 'forwarded', '1']);
   const { code, output } = await command(pair, 'promote', '--rehearsal', '--yes');
   expect({ code, output }).toEqual({ code: 3, output: expect.stringContaining('wrote through') });
 });
 
-test("--standby-only promotes a rehearsal's data only with --accept-incomplete", async () => {
+longTest("--standby-only promotes a rehearsal's data only with --accept-incomplete", async () => {
   await using pair = await replicating();
   await rehearse(pair);
   await pair.syncer.kill();
@@ -229,7 +238,7 @@ test("--standby-only promotes a rehearsal's data only with --accept-incomplete",
   expect(await pair.ctl(['get', 'only-standby'])).toBe('only-standby\nx\n');
 });
 
-test('under --ha, the other instance takes over the rehearsal, and can fail over', async () => {
+longTest('under --ha, the other instance takes over the rehearsal, and can fail over', async () => {
   await using ha = await HaInstances.create({ programs, size: 3 });
   const { pair } = ha;
   await pair.source.etcdctl(['put', 'shared', '1']);
