@@ -6,7 +6,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import { FINISH_REQUEST } from '../../server/promotion/queue.ts';
 import { discardRehearsal } from '../rehearsal/take-back.ts';
-import { refuseDuringRehearsal } from '../role.ts';
+import { refuseDuringRehearsal } from '../admission.ts';
 import type { IsAnswering, OpenOfflineSource } from '../source/source.ts';
 import { OfflinePipeline } from './offline-pipeline.ts';
 import type { MirrorPromotion } from './promotion.ts';
