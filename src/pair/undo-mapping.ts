@@ -8,7 +8,7 @@ import { primaryPrefix } from '../clusters/primary/record.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 import type { Timeline } from '../history/replay/timeline.ts';
-import type { UndoPlan } from '../history/undo/plan.ts';
+import type { RevertPlan } from '../history/undo/plan.ts';
 import { isOriginOf, type LiveCluster, sideOf } from './live-cluster.ts';
 
 /** Returns a key's name in the cluster that `undo` writes to; undefined if it was not copied there. */
@@ -82,7 +82,7 @@ export function checkpointKeysOf(config: Config, cluster: LiveCluster): ByteStri
  * Throws HISTORY_OTHER_CLUSTER if the plan has a key that a mirror owns. A checkpoint has only a
  * hash of the mirror's prefixes. Unless they are the configured ones, the mirror's writes tell.
  */
-export function requireUnmirrored(config: Config, cluster: LiveCluster, plan: UndoPlan): void {
+export function requireUnmirrored(config: Config, cluster: LiveCluster, plan: RevertPlan): void {
   const filter = keyFilterOf(config);
   const ownsTargets = mirrorsInto(cluster).some(
     each => each.filter === filterHash(filter) && !each.keepsForeign && !filter.sharesKeys,

@@ -14,7 +14,7 @@ import { restore } from '../../src/history/restore/restore.ts';
 import { ALWAYS, type Selection } from '../../src/history/selection.ts';
 import { decide, type Overrides } from '../../src/history/undo/decide.ts';
 import { findDeletion } from '../../src/history/undo/namespace.ts';
-import { digestOf, UndoPlan } from '../../src/history/undo/plan.ts';
+import { digestOf, RevertPlan } from '../../src/history/undo/plan.ts';
 import { earliestTime, findSpan } from '../../src/history/undo/span.ts';
 import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
 import { CLUSTER_ID, compact, del, put, Recording } from './recording.ts';
@@ -40,7 +40,7 @@ async function record(...requests: Uint8Array[]) {
   const plan = async (timelines: Timeline[], selection: Selection): Promise<string[]> => {
     const span = await findSpan(timelines, selection);
     const nameOf = (key: ByteString) => key;
-    await using read = await UndoPlan.read({ timelines, span, selection, nameOf, workspace });
+    await using read = await RevertPlan.read({ timelines, span, selection, nameOf, workspace });
     return read.keys.map(
       ({ key, before, laterRevision }) =>
         `${key}=${before ? read.oldValue(before) : '-'}${laterRevision ? ` (${laterRevision})` : ''}`,

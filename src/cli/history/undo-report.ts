@@ -6,7 +6,7 @@ import { describeLosses } from '../../history/kubernetes.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import type { Intervals, Selection } from '../../history/selection.ts';
 import { ACTIONS, type Action, isWrite, type Overrides } from '../../history/undo/decide.ts';
-import type { UndoPlan } from '../../history/undo/plan.ts';
+import type { RevertPlan } from '../../history/undo/plan.ts';
 import type { KeyAction } from '../../history/undo/undo.ts';
 import { describeCluster, type LiveCluster, sideOf } from '../../pair/live-cluster.ts';
 import { quoteReadable, readableJson } from '../terminal/readable.ts';
@@ -17,7 +17,7 @@ export interface UndoReport {
   readonly cluster: LiveCluster;
   readonly timeline: Timeline;
   readonly selection: Selection;
-  readonly plan: UndoPlan;
+  readonly plan: RevertPlan;
   /** Why the plan may not know all later writes. */
   readonly blindSpot: string | undefined;
   /** The parts of the selection that the input lacks. */

@@ -7,7 +7,7 @@ import { parseDuration } from '../../config/values.ts';
 import { ALWAYS, type Selection } from '../../history/selection.ts';
 import type { Overrides } from '../../history/undo/decide.ts';
 import { findDeletion } from '../../history/undo/namespace.ts';
-import { UndoPlan } from '../../history/undo/plan.ts';
+import { RevertPlan } from '../../history/undo/plan.ts';
 import { earliestTime, findSpan } from '../../history/undo/span.ts';
 import { type KeyAction, Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../../pair/live-cluster.ts';
@@ -82,7 +82,7 @@ async function runUndo(flags: UndoFlags, given: Selection, input: HistoryInput):
 
   const checkpointKeys = checkpointKeysOf(config, cluster);
   const options = { timelines, span, selection, nameOf, checkpointKeys, workspace };
-  await using plan = await UndoPlan.read(options);
+  await using plan = await RevertPlan.read(options);
   if (allowCluster === undefined) requireUnmirrored(config, cluster, plan);
   using client = await sourceCluster(cluster.context).connect({ clusterId: cluster.clusterId });
   const isOrigin = allowCluster === undefined && isOriginOf(cluster, timeline);

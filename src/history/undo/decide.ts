@@ -1,5 +1,5 @@
 import type { KeyRecord } from '../../base/model/changes.ts';
-import { digestOf, type PlannedKey, type UndoPlan } from './plan.ts';
+import { digestOf, type PlannedKey, type RevertPlan } from './plan.ts';
 
 /**
  * - restore, revert, delete: the key is missing, has another value or should not exist, and is written.
@@ -37,7 +37,7 @@ export function isWrite(action: Action): boolean {
 export function decide(
   { before, after, laterRevision }: PlannedKey,
   live: LiveRecord | undefined,
-  plan: Pick<UndoPlan, 'oldValue'>,
+  plan: Pick<RevertPlan, 'oldValue'>,
   { overwriteChanged = false, endedLeases }: Overrides,
 ): Action {
   if (live === undefined || before === undefined) {

@@ -60,7 +60,7 @@ export function digestOf(value: Uint8Array): number {
 }
 
 /** The keys that the selected writes have changed, according to the history. */
-export class UndoPlan implements AsyncDisposable {
+export class RevertPlan implements AsyncDisposable {
   /** The first and last revision with a selected write; undefined if there is none. */
   revisions: Interval | undefined;
   /** The last revision that was read. */
@@ -90,9 +90,9 @@ export class UndoPlan implements AsyncDisposable {
   }
 
   /** Throws HISTORY_RANGE unless the span has all the revisions. */
-  static async read(options: PlanOptions): Promise<UndoPlan> {
+  static async read(options: PlanOptions): Promise<RevertPlan> {
     const path = join(options.workspace.dir, 'old-values');
-    const plan = new UndoPlan(options, await open(path, 'w+', 0o600));
+    const plan = new RevertPlan(options, await open(path, 'w+', 0o600));
     try {
       await plan.#fill();
       return plan;

@@ -17,7 +17,7 @@ import { quote } from '../../etcd/wire/describe.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import type { Workspace } from '../replay/workspace.ts';
 import { type Action, decide, isWrite, type LiveRecord, type Overrides } from './decide.ts';
-import type { PlannedKey, UndoPlan } from './plan.ts';
+import type { PlannedKey, RevertPlan } from './plan.ts';
 
 /** etcd's default --max-txn-ops. */
 const BATCH_KEYS = 128;
@@ -44,7 +44,7 @@ type Batch = readonly KeyAction[];
 interface UndoOptions {
   /** Must refuse responses from any other cluster than the intended one. */
   readonly client: EtcdClient;
-  readonly plan: UndoPlan;
+  readonly plan: RevertPlan;
   readonly overrides: Overrides;
   /** A cluster below this revision has been restored or rebuilt, which keeps its ID. */
   readonly minRevision: number;
