@@ -16,10 +16,8 @@ import { toId } from '../etcd/client/int64.ts';
 import type { Timeline } from '../history/replay/timeline.ts';
 import { reverseConfig } from '../mirror/failback/reverse-options.ts';
 import { maySendSourceLogin } from '../replica/membership/locate-standby.ts';
-import { isMarkedPromoted } from '../replica/records/end-markers.ts';
-import { decodePromotionKey, promotionKeyOf } from '../replica/records/promotion-key.ts';
-import { switchoverFile } from '../replica/records/switchover-record.ts';
-import { isRehearsing } from '../replica/records/undo-record.ts';
+import { readEnding } from '../replica/records/end-markers.ts';
+import { promotionKeyOf, tryDecodePromotionKey } from '../replica/records/promotion-key.ts';
 
 /* Finds the live cluster that `history`, `undo` and `restore` read or write. */
 
@@ -140,8 +138,8 @@ async function findPrimary(
     if (facts?.hasPromotionKey || decision?.primary === 'destination') return 'destination';
     if (facts?.view?.follows.some(({ state }) => state !== 'promoting') && decision?.record)
       return 'source';
-    if (isRehearsing((await switchoverFile(config.dataDir).read())?.undo)) return 'source';
-    if (await isMarkedPromoted(config.dataDir)) return 'destination';
+    const ending = await readEnding(config.dataDir);
+    if (ending !== undefined) return ending.kind === 'promotion' ? 'destination' : 'source';
     // A standby has no leader while etcd-syncer is down.
     return destination instanceof Error && !isEtcdError(destination, 'no leader')
       ? undefined
@@ -225,6 +223,6 @@ async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFac
       own && config.mode === 'replica'
         ? await readClusterView(client, config.checkpointPrefix)
         : undefined,
-    hasPromotionKey: promotion != null && !decodePromotionKey(promotion).isRehearsal,
+    hasPromotionKey: promotion != null && tryDecodePromotionKey(promotion)?.kind === 'promotion',
   };
 }

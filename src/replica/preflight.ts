@@ -85,7 +85,7 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   // been removed already.
   const isPromoting =
     !options.isStandalone &&
-    (await readRecordSummary(options.config.dataDir.standby))?.hasEndedReplication === true;
+    (await readRecordSummary(options.config.dataDir.standby))?.ending !== undefined;
   if (options.signal.aborted || isPromoting) return;
   let located = options;
   yield* await collectFindings('standby', async () => {

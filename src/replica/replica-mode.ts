@@ -96,7 +96,7 @@ export class ReplicaMode implements Mode {
     const { direction, rehearsals, operations, records } = this.#controller;
     const status = direction?.status() ?? { phase: 'starting' };
     const { state, status: rehearsal } = rehearsals;
-    const isOpen = state?.isRehearsal === true && state.step === undefined;
+    const isOpen = state?.kind === 'rehearsal' && state.step === undefined;
     const lacks_base = direction?.protection?.hasBase === false || undefined;
     const { source, destination } = records.memberLists;
     return {

@@ -264,7 +264,7 @@ export class Direction {
     // Under --ha, the record may still arrive from another instance.
     this.#needsSource = summary === undefined && !config.ha;
     const sourceId = planned?.learner.clusterId ?? (await this.#findSourceId());
-    const hasEndedReplication = summary?.hasEndedReplication === true;
+    const hasEndedReplication = summary?.ending !== undefined;
     const find = (): Promise<StandbyCluster> =>
       findStandby(context, { tls, sourceId, hasEndedReplication, signal });
     const mayAdopt = config.managesStandby && purpose === 'replicate';

@@ -117,7 +117,7 @@ async function detectLastingStage(context: ModeContext, http: PeerHttp): Promise
 
 async function hasEnded({ dataDir }: Config): Promise<boolean> {
   const summary = await readRecordSummary(dataDir.standby);
-  return summary?.hasEndedReplication === true || (await isMarkedPromoted(dataDir));
+  return summary?.ending !== undefined || (await isMarkedPromoted(dataDir));
 }
 
 /** A cluster that was created again may have the same ID, but has never removed a virtual member. */

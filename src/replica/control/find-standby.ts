@@ -207,7 +207,7 @@ async function finishPromotion(
 /** Removes the learner of the recorded promotion, which under --ha may be another instance's. */
 async function removePromotedLearner(context: RunContext, clusterId: bigint): Promise<void> {
   const summary = await readRecordSummary(context.config.dataDir.standby);
-  if (summary?.hasEndedReplication !== true || summary.rehearsalMs !== undefined) return;
+  if (summary?.ending?.kind !== 'promotion') return;
   const { learner: memberId } = summary;
   try {
     if (memberId === undefined) await removeStoredLearner(context);

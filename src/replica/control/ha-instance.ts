@@ -244,8 +244,8 @@ export class HaInstance implements Instance {
   get #rank(): number {
     const leader = this.#active && this.#parts.opened()?.session.node.leader;
     if (leader?.hasEndedReplication) return 2 * leader.lastPosition.term + 1;
-    const { lastTerm = 0, hasEndedReplication = false } = this.#summary ?? {};
-    return 2 * lastTerm + Number(hasEndedReplication);
+    const { lastTerm = 0, ending } = this.#summary ?? {};
+    return 2 * lastTerm + Number(ending !== undefined);
   }
 
   get #info(): InstanceInfo {
@@ -324,7 +324,7 @@ export class HaInstance implements Instance {
   }
 
   #isPromoting(cluster: StandbyCluster): boolean {
-    return this.#summary?.hasEndedReplication === true || isBeingPromoted(cluster);
+    return this.#summary?.ending !== undefined || isBeingPromoted(cluster);
   }
 
   /** Throws STANDBY_REMOVED after a complete promotion. */

@@ -90,7 +90,8 @@ export class Promoter {
     const { current } = this.#context.promotions;
     if (current?.isFinished === false && !(current instanceof WaitingPromotion)) return;
     if (this.#host.isUndoing?.()) return;
-    if (standby.isRehearsal) this.#run({ ...FINISH_REQUEST, rehearsal: true }, standby);
+    if (standby.ending?.kind === 'rehearsal')
+      this.#run({ ...FINISH_REQUEST, rehearsal: true }, standby);
     else if (standby.hasEndedReplication) this.#run(FINISH_REQUEST, standby);
     else if (current instanceof WaitingPromotion && !current.isFinished)
       this.#run(current.request, standby, current.startedMs);

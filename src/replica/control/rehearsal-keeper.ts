@@ -5,11 +5,14 @@ import { findObjection } from '../../clusters/overwrite/guard.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { UndoState } from '../core/undo.ts';
-import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
-import { readRecordSummary } from '../records/leader-record.ts';
+import {
+  isMarkedPromoted,
+  markStandbyPromoted,
+  readUnrecordedRehearsal,
+} from '../records/end-markers.ts';
 import {
   changed,
-  isRehearsing,
+  endingOf,
   type PendingUndo,
   type PromotionToUndo,
   type UndoRecord,
@@ -50,13 +53,14 @@ export class RehearsalKeeper {
     const { owner, pending } = record;
     const isOwn = isOwner(this.#context.config, owner);
     const message = isOwn ? undefined : this.#host.records.sync?.messageFrom(owner.url);
-    return {
-      isRehearsal: isRehearsing(record),
-      step: pending?.step,
+    const ownership = {
       isOwnUndo: isOwn && pending !== undefined && pending.isInterrupted !== true,
       isOffline: pending?.isOffline,
       otherOwner: message && { ...owner, isReady: message.isReady === true },
     };
+    if (endingOf(record).kind === 'rehearsal')
+      return { ...ownership, kind: 'rehearsal', step: pending?.step };
+    return pending && { ...ownership, kind: 'promotion', step: pending.step };
   }
 
   get status(): RehearsalStatus | undefined {
@@ -85,8 +89,7 @@ export class RehearsalKeeper {
   /** Returns when the leader's record says that a rehearsal began, unless that is recorded already. */
   async findUnrecorded(): Promise<number | undefined> {
     const { dataDir } = this.#host.records.store.current.config;
-    const { rehearsalMs } = (await readRecordSummary(dataDir.standby)) ?? {};
-    return rehearsalMs === this.#record?.rehearsal?.startedMs ? undefined : rehearsalMs;
+    return (await readUnrecordedRehearsal(dataDir, this.#record))?.startedMs;
   }
 
   /** Call this once a rehearsal's failover is complete. */

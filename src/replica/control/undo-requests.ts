@@ -8,7 +8,7 @@ import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
-import { isRehearsing, type PromotionToUndo } from '../records/undo-record.ts';
+import { endingOf, type PromotionToUndo } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
 import { guardUndo, undoTargetOf } from '../rehearsal/evidence.ts';
 import { type CheckedUndo, planUndo } from '../rehearsal/plan.ts';
@@ -40,12 +40,12 @@ export class UndoRequests implements UndoApi {
     await rehearsals.review();
     this.#controller.admit('undo');
     const planned = await this.#plan(false);
-    const { undo } = store.record;
-    const startedMs = isRehearsing(undo) ? undo?.rehearsal?.startedMs : undefined;
+    const ending = endingOf(store.record.undo);
     return (
       planned && {
-        rehearsal: startedMs !== undefined,
-        promoted_at: startedMs === undefined ? undefined : new Date(startedMs).toISOString(),
+        rehearsal: ending.kind === 'rehearsal',
+        promoted_at:
+          ending.kind === 'rehearsal' ? new Date(ending.startedMs).toISOString() : undefined,
         source_cluster_id: formatId(planned.promotion.source),
         standby_cluster_id: formatId(planned.promotion.standby),
         later_revisions: planned.revision && planned.revision - planned.promotion.openRevision,
@@ -126,7 +126,7 @@ export class UndoRequests implements UndoApi {
           isInterrupted: undefined,
           isOffline: isFailover || undefined,
         };
-        const isConfirmed = planned.doubt !== undefined || !rehearsals.state?.isRehearsal;
+        const isConfirmed = planned.doubt !== undefined || rehearsals.state?.kind !== 'rehearsal';
         operations.confirmedUndo = isConfirmed ? pending.startedMs : undefined;
         await rehearsals.beginUndo(promotion, pending);
       },
@@ -145,7 +145,7 @@ export class UndoRequests implements UndoApi {
     const { undo } = record;
     const promotion = undo?.promotion ?? (await this.#readRealPromotion());
     if (promotion === undefined) return undefined;
-    const isRehearsal = isRehearsing(undo);
+    const isRehearsal = endingOf(undo).kind === 'rehearsal';
     if (isFailover && !isRehearsal && undo?.pending === undefined)
       throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted with its own data');
     const { signal } = this.#context;

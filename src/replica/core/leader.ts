@@ -3,6 +3,7 @@ import type { Position } from '../../base/model/position.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { Candidate } from './candidate.ts';
+import { type Ending, PROMOTED } from './ending.ts';
 import { Followers } from './followers.ts';
 import type { Indexes } from './index-gap.ts';
 import { InjectionQueue, withinLimits } from './injections.ts';
@@ -224,8 +225,8 @@ export class Leader {
   }
 
   /** See `PromotionRecord`. */
-  get rehearsalMs(): number | undefined {
-    return this.#promotion.rehearsalMs;
+  get ending(): Ending | undefined {
+    return this.#promotion.ending;
   }
 
   /**
@@ -376,8 +377,8 @@ export class Leader {
    * @param revisionsToSkip how many revisions to skip afterwards with `addRevisionSkips`
    * @param keepWatches true if no reset is to follow them
    */
-  endReplication(revisionsToSkip = 0, keepWatches = false, rehearsalMs?: number): LeaderReady {
-    this.#promotion.requestEnd(revisionsToSkip, keepWatches, rehearsalMs);
+  endReplication(revisionsToSkip = 0, keepWatches = false, ending: Ending = PROMOTED): LeaderReady {
+    this.#promotion.requestEnd(revisionsToSkip, keepWatches, ending);
     this.#requestNextRecord();
     return this.#ready();
   }

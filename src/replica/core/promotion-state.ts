@@ -1,3 +1,5 @@
+import { type Ending, PROMOTED, rehearsingSince } from './ending.ts';
+
 /**
  * The progress of a promotion in replica mode, stored on disk under these field names as part of
  * the leader's record (../records/leader-record.ts).
@@ -23,8 +25,14 @@ export interface PromotionRecord {
    * The index at which the log restarted with a snapshot of the standby, to cancel those watches.
    */
   readonly resetIndex?: number;
-  /** The Unix time at which a rehearsal began; absent for a real promotion. */
+  /** The Unix time at which a rehearsal began. Read it through `endingIn`. */
   readonly rehearsalMs?: number;
+}
+
+/** Returns undefined while replication continues. */
+export function endingIn({ ended, rehearsalMs }: PromotionRecord): Ending | undefined {
+  if (ended === undefined) return undefined;
+  return rehearsalMs === undefined ? PROMOTED : rehearsingSince(rehearsalMs);
 }
 
 /**
@@ -37,24 +45,20 @@ export class PromotionState {
   owed: number;
   isResetDue: boolean;
   resetIndex: number | undefined;
-  rehearsalMs: number | undefined;
+  /** Set as soon as the end is requested. */
+  ending: Ending | undefined;
   /** True if the next record should end replication. */
   wantsEnd = false;
   /** True if the next record should restart the log. */
   wantsReset = false;
 
-  constructor({
-    ended,
-    owed = 0,
-    isResetDue = owed > 0,
-    resetIndex,
-    rehearsalMs,
-  }: PromotionRecord = {}) {
+  constructor(record: PromotionRecord = {}) {
+    const { ended, owed = 0, isResetDue = owed > 0, resetIndex } = record;
     this.ended = ended;
     this.owed = owed;
     this.isResetDue = isResetDue;
     this.resetIndex = resetIndex;
-    this.rehearsalMs = rehearsalMs;
+    this.ending = endingIn(record);
   }
 
   /** True while a failover has yet to skip revisions or to cancel watches. */
@@ -62,8 +66,8 @@ export class PromotionState {
     return this.owed > 0 || this.isResetDue;
   }
 
-  requestEnd(owed: number, keepWatches: boolean, rehearsalMs?: number): void {
-    this.rehearsalMs = rehearsalMs;
+  requestEnd(owed: number, keepWatches: boolean, ending: Ending): void {
+    this.ending = ending;
     this.wantsEnd = true;
     this.owed = owed;
     this.isResetDue = owed > 0 && !keepWatches;
@@ -81,13 +85,13 @@ export class PromotionState {
    */
   record(ended = this.ended): PromotionRecord {
     if (ended === undefined) return {};
-    const { owed, isResetDue, resetIndex, rehearsalMs } = this;
+    const { owed, isResetDue, resetIndex, ending } = this;
     return {
       ended,
       ...(owed > 0 && { owed }),
       ...((isResetDue || owed > 0) && { isResetDue }),
       ...(resetIndex !== undefined && { resetIndex }),
-      ...(rehearsalMs !== undefined && { rehearsalMs }),
+      ...(ending?.kind === 'rehearsal' && { rehearsalMs: ending.startedMs }),
     };
   }
 }

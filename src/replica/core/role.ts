@@ -128,7 +128,7 @@ export interface NamedInstance {
 export function roleOf(state: State): ProcessRole {
   const { directionRole: role, session, promotion, planning, failback, undo } = state;
   if (undo?.step !== undefined || planning === 'undo') return 'undoing';
-  if (undo?.isRehearsal) return 'rehearsing';
+  if (undo?.kind === 'rehearsal') return 'rehearsing';
   if (failback !== undefined || planning === 'failback') return 'failing-back';
   if (isSwitching(state) || planning === 'switchover') return 'switching';
   if (role === 'promoted' || promotion === 'done') return 'promoted';

@@ -8,12 +8,17 @@ import { SyncerError } from '../../base/errors/errors.ts';
 export const UNDO_STEPS = ['adopting', 'fencing', 'saving', 'seeding'] as const;
 export type UndoStep = (typeof UNDO_STEPS)[number];
 
-export interface UndoState {
-  /** True from the end of a rehearsal's failover until the standby has been seeded again. */
-  readonly isRehearsal: boolean;
-  /** The step of an unfinished undo. */
-  readonly step: UndoStep | 'rolling-back' | undefined;
-  /** True if that undo is this instance's. After a takeover, the operator has to repeat it. */
+type PendingStep = UndoStep | 'rolling-back';
+
+/** `step` is that of an unfinished undo. */
+export type UndoState =
+  /** From the end of a rehearsal's failover until the standby has been seeded again. */
+  | (Ownership & { readonly kind: 'rehearsal'; readonly step: PendingStep | undefined })
+  /** A real promotion has this state only while it is being undone. */
+  | (Ownership & { readonly kind: 'promotion'; readonly step: PendingStep });
+
+interface Ownership {
+  /** True if the undo is this instance's. After a takeover, the operator has to repeat it. */
   readonly isOwnUndo: boolean;
   /** True if that undo is for a failover that must do without the source. */
   readonly isOffline?: boolean | undefined;
@@ -26,13 +31,13 @@ export interface UndoState {
 /** The learner keeps running until the last step, so that an undo does not interrupt protection. */
 export function purposeDuring(undo: UndoState): 'rehearse' | 'idle' | 'replicate' {
   if (undo.step === 'seeding' && undo.isOwnUndo) return 'replicate';
-  return undo.isRehearsal ? 'rehearse' : 'idle';
+  return undo.kind === 'rehearsal' ? 'rehearse' : 'idle';
 }
 
 /** Why nothing but `promote --undo` or a failover may start. */
-export function describeUndoState({ isRehearsal, step }: UndoState): string {
+export function describeUndoState({ kind, step }: UndoState): string {
   if (step !== undefined)
-    return `a ${isRehearsal ? 'rehearsal' : 'promotion'} is being undone: repeat \`etcd-syncer promote --undo\` to follow it`;
+    return `a ${kind} is being undone: repeat \`etcd-syncer promote --undo\` to follow it`;
   return 'a rehearsal is in progress: end it with `etcd-syncer promote --undo`, or fail over with `etcd-syncer promote --accept-loss`';
 }
 

@@ -13,6 +13,7 @@ import { peerUrl } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
 import { encodePromotionMark } from '../cluster/promotion-mark.ts';
 import { describeUnstarted, unstartedIn } from '../cluster/standby-cluster.ts';
+import { type Ending, PROMOTED, type Rehearsing, rehearsingSince } from '../core/ending.ts';
 import type { Problem } from '../core/readiness.ts';
 import {
   clearNoSpace,
@@ -146,8 +147,8 @@ export class PromotableStandby implements Promotable {
     return this.#session.node.leader.endedAt;
   }
 
-  get isRehearsal(): boolean {
-    return this.#session.node.leader.rehearsalMs !== undefined;
+  get ending(): Ending | undefined {
+    return this.#session.node.leader.ending;
   }
 
   get followsRehearsal(): boolean {
@@ -184,7 +185,7 @@ export class PromotableStandby implements Promotable {
   }
 
   async checkAnnouncement(): Promise<readonly string[]> {
-    return this.isRehearsal ? [] : await this.#announcement.check();
+    return this.ending?.kind === 'rehearsal' ? [] : await this.#announcement.check();
   }
 
   async prepareFailback(): Promise<void> {
@@ -298,7 +299,7 @@ export class PromotableStandby implements Promotable {
       lost?.skipped ?? 0,
       AbortSignal.any([signal, this.#session.ended]),
       keepWatches,
-      rehearsal ? Date.now() : undefined,
+      rehearsal ? rehearsingSince(Date.now()) : PROMOTED,
     );
     return lost;
   }
@@ -317,7 +318,7 @@ export class PromotableStandby implements Promotable {
     const loading = this.#announcement.load();
     const lastRequests = (): readonly Uint8Array[] => [
       ...clearNoSpace(this.#alarms),
-      ...(this.isRehearsal ? [] : [this.#announcement.encode(cause)]),
+      ...(this.ending?.kind === 'rehearsal' ? [] : [this.#announcement.encode(cause)]),
     ];
     try {
       const what = 'skip revisions';
@@ -337,7 +338,8 @@ export class PromotableStandby implements Promotable {
       );
       await node.promotion.resetWatches(until);
       await loading;
-      if (cause === 'promotion' && !this.isRehearsal) await this.#announcement.inspectData(until);
+      if (cause === 'promotion' && this.ending?.kind === 'promotion')
+        await this.#announcement.inspectData(until);
       await node.promotion.transferLeadership(lastRequests, until, options);
       await untilAborted(until);
       if (!removed.aborted) running.throwIfAborted();
@@ -424,20 +426,20 @@ export class PromotableStandby implements Promotable {
     await this.#storeCommonRevision(stored => revision - this.#countUncommitted(stored));
     logger.info({ revision, count }, 'skipping revisions that the source may have issued');
     const key = Buffer.from(`${config.checkpointPrefix}revision`);
-    const marks = this.isRehearsal ? this.#markRehearsal(revision) : [];
-    const from = revision + Number(this.isRehearsal);
+    const { ending } = this;
+    const marks = ending?.kind === 'rehearsal' ? this.#markRehearsal(ending, revision) : [];
+    const from = revision + Number(marks.length > 0);
     this.#skippedTo = from + count;
     return [...marks, ...skipRevisions({ count, revision: from, key, ...this.#alarms })];
   }
 
   /** Returns the entries that let `promote --standby-only` recognize a rehearsal's data. */
-  #markRehearsal(commonRevision: number): readonly Uint8Array[] {
-    const { cluster, node } = this.#session;
+  #markRehearsal(rehearsal: Rehearsing, commonRevision: number): readonly Uint8Array[] {
+    const { cluster } = this.#session;
     const value = encodePromotionKey({
-      isRehearsal: true,
+      ...rehearsal,
       source: this.clusterId,
       standby: cluster.clusterId,
-      promotedAt: new Date(node.leader.rehearsalMs ?? 0).toISOString(),
       commonRevision,
       virtualUrls: cluster.virtual.flatMap(({ peerUrls }) => peerUrls),
     });

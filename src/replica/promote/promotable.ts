@@ -1,5 +1,6 @@
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
+import type { Ending } from '../core/ending.ts';
 import type { Problem } from '../core/readiness.ts';
 import type { LostRevisions } from '../core/skip-revisions.ts';
 import type { DirectWrite } from '../session/direct-writes.ts';
@@ -51,8 +52,8 @@ export interface Promotable {
   readonly hasEndedReplication: boolean;
   /** The last source entry that the standby receives; undefined until replication has ended. */
   readonly endedAt: number | undefined;
-  /** True if replication has ended for a rehearsal. */
-  readonly isRehearsal: boolean;
+  /** Why replication ends; undefined until `endReplication`, in this process or an earlier one. */
+  readonly ending: Ending | undefined;
   /** True if a rehearsal's data was discarded while its clients may have been connected. */
   readonly followsRehearsal: boolean;
   /** Why the watches that were open at the standby could not be cancelled during a failover. */

@@ -226,11 +226,12 @@ export class ReplicaPromotion implements Promotion {
       this.#extraWarnings.push(...(await standby.checkAnnouncement()));
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
-      const next = standby.isRehearsal ? 'a rehearsal has begun' : 'switch clients to it now';
+      const next =
+        standby.ending?.kind === 'rehearsal' ? 'a rehearsal has begun' : 'switch clients to it now';
       logger.info({ seconds: this.#seconds }, `the standby has its own leader; ${next}`);
       const checking = this.#checkAlarm(until);
       await this.#verifySkip();
-      if (standby.isRehearsal) await this.#openRehearsal(isResumed);
+      if (standby.ending?.kind === 'rehearsal') await this.#openRehearsal(isResumed);
       else this.#learnerOutcome = await this.#removeLearner(removalTimeoutMs, until);
       await this.#countMissed();
       await checking;
@@ -350,7 +351,12 @@ export class ReplicaPromotion implements Promotion {
    */
   async #countMissed(): Promise<void> {
     const { standby, logger } = this.#options;
-    if (!this.#isSourceReachable || standby.endedAt === undefined || standby.isRehearsal) return;
+    if (
+      !this.#isSourceReachable ||
+      standby.endedAt === undefined ||
+      standby.ending?.kind === 'rehearsal'
+    )
+      return;
     this.#missedWrites = await standby.writesAfter(standby.endedAt).catch((error: unknown) => {
       logger.warn(
         { reason: errorText(error) },

@@ -1,6 +1,10 @@
 import { rm } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import type { Ending, Rehearsing } from '../core/ending.ts';
+import { readRecordSummary } from './leader-record.ts';
+import { switchoverFile } from './switchover-record.ts';
+import { endingOf, type UndoRecord } from './undo-record.ts';
 
 /*
  * After a divergence or a promotion, a restarted process must not lead the standby again. A marker
@@ -32,8 +36,26 @@ export async function markStandbyPromoted({ standbyPromoted }: DataDir): Promise
   await standbyPromoted.write(`promoted at ${new Date().toISOString()}`);
 }
 
+/** A rehearsal leaves the same marker: `readEnding` tells the two apart. */
 export async function isMarkedPromoted({ standbyPromoted }: DataDir): Promise<boolean> {
   return (await standbyPromoted.read()) !== undefined;
+}
+
+/** Returns why the standby has its own leader; undefined if there is no marker that says it has. */
+export async function readEnding(dataDir: DataDir): Promise<Ending | undefined> {
+  if (!(await isMarkedPromoted(dataDir))) return undefined;
+  const undo = (await switchoverFile(dataDir).read())?.undo;
+  return (await readUnrecordedRehearsal(dataDir, undo)) ?? endingOf(undo);
+}
+
+/** Returns the rehearsal in the leader's record, unless `undo` knows of it. */
+export async function readUnrecordedRehearsal(
+  dataDir: DataDir,
+  undo: UndoRecord | undefined,
+): Promise<Rehearsing | undefined> {
+  const ending = (await readRecordSummary(dataDir.standby))?.ending;
+  const isNew = ending?.kind === 'rehearsal' && ending.startedMs !== undo?.rehearsal?.startedMs;
+  return isNew ? ending : undefined;
 }
 
 export interface EndMarkers {

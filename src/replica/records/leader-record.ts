@@ -4,7 +4,9 @@ import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts'
 import { replaceFile } from '../../base/util/files.ts';
 import { mapRepeats } from '../../base/util/map-repeats.ts';
 import { HEX_ID, NATURAL, validItems } from '../../base/util/stored-json.ts';
+import type { Ending } from '../core/ending.ts';
 import { LogMap, type Span } from '../core/log-map.ts';
+import { endingIn } from '../core/promotion-state.ts';
 import { isLogin, isQuery } from '../core/proposal.ts';
 import { REWRITE_RULES_VERSION } from '../core/rewrite.ts';
 import type { LeaderRecord } from '../core/types.ts';
@@ -84,13 +86,8 @@ export interface RecordSummary {
   /** See `LogMap`; undefined without one that this release can use. */
   readonly requiredSourceIndex: number | undefined;
   readonly members: readonly bigint[];
-  /**
-   * True if a promotion has ended replication, which cannot be undone. The rest of the promotion
-   * may still be unfinished.
-   */
-  readonly hasEndedReplication: boolean;
-  /** See `PromotionRecord`. */
-  readonly rehearsalMs?: number | undefined;
+  /** Present once replication has ended. The standby may not have its own leader yet. */
+  readonly ending: Ending | undefined;
 }
 
 /**
@@ -111,8 +108,7 @@ export async function readRecordSummary(path: string): Promise<RecordSummary | u
     requiredSourceIndex:
       rules === REWRITE_RULES_VERSION ? record.places?.spans.at(-1)?.source : undefined,
     members: MEMBER_IDS.parse(members),
-    hasEndedReplication: record.ended !== undefined,
-    rehearsalMs: record.rehearsalMs,
+    ending: endingIn(record),
   };
 }
 

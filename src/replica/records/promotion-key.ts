@@ -2,6 +2,7 @@ import * as z from 'zod';
 import { decodeJson, HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import type { Config } from '../../config/options.ts';
 import { URL_TEXT } from '../cluster/instance-info.ts';
+import type { Promoted, Rehearsing } from '../core/ending.ts';
 import { hexIds } from './switchover-record.ts';
 
 /*
@@ -22,23 +23,39 @@ const RECORD = z.object({
   virtualUrls: z.array(URL_TEXT).max(64),
 });
 
-export type PromotionKey = Omit<z.infer<typeof RECORD>, 'format'> & { isRehearsal?: boolean };
+type Facts = Readonly<Omit<z.infer<typeof RECORD>, 'format' | 'promotedAt'>>;
+export type RehearsalKey = Facts & Rehearsing;
+export type PromotionKey = RehearsalKey | (Facts & Promoted & { readonly promotedAt: string });
 
 export function promotionKeyOf({ checkpointPrefix }: Config): Buffer {
   return Buffer.from(`${checkpointPrefix}promoted-replica`);
 }
 
-export function encodePromotionKey({ isRehearsal, ...record }: PromotionKey): string {
-  return JSON.stringify({ format: isRehearsal ? FORMAT_OF_REHEARSAL : FORMAT, ...record }, hexIds);
+export function encodePromotionKey(key: PromotionKey): string {
+  const { source, standby, commonRevision, virtualUrls } = key;
+  const [format, promotedAt] =
+    key.kind === 'rehearsal'
+      ? [FORMAT_OF_REHEARSAL, new Date(key.startedMs).toISOString()]
+      : [FORMAT, key.promotedAt];
+  return JSON.stringify(
+    { format, source, standby, promotedAt, commonRevision, virtualUrls },
+    hexIds,
+  );
 }
 
 /** Returns undefined if the value is not valid. */
 export function tryDecodePromotionKey(value: Uint8Array): PromotionKey | undefined {
-  return decodeJson(RECORD, value) && decodePromotionKey(value);
+  const record = decodeJson(RECORD, value);
+  return record && fromStored(record);
 }
 
 /** Throws if the value is not valid. */
 export function decodePromotionKey(value: Uint8Array): PromotionKey {
-  const { format, ...record } = RECORD.parse(JSON.parse(Buffer.from(value).toString()));
-  return { ...record, ...(format === FORMAT_OF_REHEARSAL && { isRehearsal: true }) };
+  return fromStored(RECORD.parse(JSON.parse(Buffer.from(value).toString())));
+}
+
+function fromStored({ format, promotedAt, ...facts }: z.infer<typeof RECORD>): PromotionKey {
+  return format === FORMAT_OF_REHEARSAL
+    ? { ...facts, kind: 'rehearsal', startedMs: Date.parse(promotedAt) }
+    : { ...facts, kind: 'promotion', promotedAt };
 }

@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
+import { type Ending, PROMOTED, rehearsingSince } from '../core/ending.ts';
 import { UNDO_STEPS } from '../core/undo.ts';
 
 /* The part of the switchover record that describes rehearsals and `promote --undo`. */
@@ -88,8 +89,10 @@ export function changed(record = NO_UNDO, change: Partial<UndoRecord>): UndoReco
   return { ...record, ...change, serial: record.serial + 1 };
 }
 
-export function isRehearsing({ promotion, rehearsal } = NO_UNDO): boolean {
-  return promotion !== undefined && rehearsal !== undefined && rehearsal.endedMs === undefined;
+/** Returns what an undo would take back: the open rehearsal, or else a real promotion. */
+export function endingOf({ promotion, rehearsal } = NO_UNDO): Ending {
+  const isOpen = promotion && rehearsal && rehearsal.endedMs === undefined;
+  return isOpen ? rehearsingSince(rehearsal.startedMs) : PROMOTED;
 }
 
 /**

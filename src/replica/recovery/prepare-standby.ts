@@ -127,6 +127,7 @@ export class StandbyPreparation {
   async #writeKey(alarmed: readonly bigint[]): Promise<number> {
     const { ports, remaining } = this.#leader.channel.survey;
     const value = encodePromotionKey({
+      kind: 'promotion',
       source: this.#source,
       standby: ports.clusterId,
       promotedAt: new Date().toISOString(),

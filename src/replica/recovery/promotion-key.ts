@@ -4,6 +4,7 @@ import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
+import { isSameEnding } from '../core/ending.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { readRecordedClusters, readRecordSummary, writeRecord } from '../records/leader-record.ts';
@@ -13,6 +14,7 @@ import {
   encodePromotionKey,
   type PromotionKey,
   promotionKeyOf,
+  type RehearsalKey,
 } from '../records/promotion-key.ts';
 
 /*
@@ -42,8 +44,7 @@ export async function readPromotionKey(
 
 /**
  * Copies the key into the data directory, as if this instance had promoted the standby, or had
- * rehearsed that. Returns false
- * if there is none for this source.
+ * rehearsed that. Returns false if there is none for this source.
  */
 export async function importPromotionKey(
   context: Context,
@@ -56,12 +57,12 @@ export async function importPromotionKey(
   const path = context.config.dataDir.standby;
   const isKnown = (await readRecordedClusters(path))?.standby === standby;
   const known = isKnown ? await readRecordSummary(path) : undefined;
-  const rehearsalMs = record.isRehearsal ? Date.parse(record.promotedAt) : undefined;
-  if (!isKnown || (rehearsalMs !== undefined && rehearsalMs !== known?.rehearsalMs))
+  const end = record.kind === 'rehearsal' && { ended: 0, rehearsalMs: record.startedMs };
+  if (!isKnown || (end && !isSameEnding(record, known?.ending)))
     await writeRecord(
       path,
       { source, standby, learner: known?.learner ?? 0n, members: known?.members ?? [] },
-      { term: 0, places: undefined, ...(rehearsalMs && { ended: 0, rehearsalMs }) },
+      { term: 0, places: undefined, ...end },
     );
   // A new data directory may be on another host, where the old URLs do not lead.
   const isSameHost = (await context.config.dataDir.identity.read()) !== undefined;
@@ -79,12 +80,13 @@ export async function importPromotionKey(
 export async function promoteRehearsalKey(
   context: Context,
   options: ClientPortsOptions,
-  record: PromotionKey,
+  record: RehearsalKey,
   signal: AbortSignal,
 ): Promise<void> {
   using ports = new ClientPorts(context, options);
   const key = promotionKeyOf(context.config);
-  const value = Buffer.from(encodePromotionKey({ ...record, isRehearsal: false }));
+  const promotedAt = new Date(record.startedMs).toISOString();
+  const value = Buffer.from(encodePromotionKey({ ...record, kind: 'promotion', promotedAt }));
   const roles = { primary: record.standby, standby: record.source };
   const [epoch, isKubernetes] = await Promise.all([
     nextStandbyEpoch(context, options, roles),

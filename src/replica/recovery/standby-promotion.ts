@@ -25,7 +25,7 @@ import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { warnIfClosed } from '../promote/primary-entry.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
-import type { PromotionKey } from '../records/promotion-key.ts';
+import type { RehearsalKey } from '../records/promotion-key.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
 import { Channel, hearLastTerms } from './channel.ts';
 import { InterimLeader } from './interim-leader.ts';
@@ -251,7 +251,7 @@ export class ReplicaStandbyPromotion {
     const record = isFree ? await readPromotionKey(this.#context, clientPorts) : undefined;
     if (record === undefined) this.#awaitStableLists('the members list too few virtual members');
     if (record !== undefined) {
-      if (record.isRehearsal) await this.#promoteRehearsal(record, clientPorts, signal);
+      if (record.kind === 'rehearsal') await this.#promoteRehearsal(record, clientPorts, signal);
       else if (this.#source === 0n)
         this.#outcome = { promoted_before: true, promoted_at: record.promotedAt, complete: false };
       this.#source = record.source;
@@ -271,7 +271,7 @@ export class ReplicaStandbyPromotion {
   }
 
   async #promoteRehearsal(
-    record: PromotionKey,
+    record: RehearsalKey,
     clientPorts: ClientPortsOptions,
     signal: AbortSignal,
   ): Promise<void> {
@@ -284,15 +284,11 @@ export class ReplicaStandbyPromotion {
     if (this.#request.dryRun) return;
     const { ports, responding } = required(this.#survey, 'the survey');
     const member = required(responding[0], 'a responding member');
-    await sealRehearsal(
-      ports,
-      member,
-      Date.parse(record.promotedAt),
-      record.virtualUrls.slice(0, 1),
-    ).catch((error: unknown) =>
-      this.#warnings.add(
-        `could not record the end of the rehearsal in the membership (${errorText(error)}): empty the data directory of each etcd-syncer instance before it starts again`,
-      ),
+    await sealRehearsal(ports, member, record.startedMs, record.virtualUrls.slice(0, 1)).catch(
+      (error: unknown) =>
+        this.#warnings.add(
+          `could not record the end of the rehearsal in the membership (${errorText(error)}): empty the data directory of each etcd-syncer instance before it starts again`,
+        ),
     );
     await promoteRehearsalKey(this.#context, clientPorts, record, signal);
   }

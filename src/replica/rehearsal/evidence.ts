@@ -18,6 +18,7 @@ import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { askMajority, sealOf, type Trace, traceAt } from '../adoption/trace.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
+import { type Ending, isSameEnding } from '../core/ending.ts';
 import { wasLedSince } from '../core/terms.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
@@ -30,7 +31,7 @@ import {
   tryDecodePromotionKey,
 } from '../records/promotion-key.ts';
 import {
-  isRehearsing,
+  endingOf,
   type PendingUndo,
   type PromotionToUndo,
   type UndoRecord,
@@ -43,8 +44,7 @@ const KEYS_TIMEOUT_MS = 3_000;
 
 export interface UndoTarget {
   readonly promotion: PromotionToUndo;
-  /** When the rehearsal began; undefined for a real promotion. */
-  readonly rehearsalMs: number | undefined;
+  readonly ending: Ending;
   /** The undo that has begun, and may have added its virtual members. */
   readonly pending: PendingUndo | undefined;
 }
@@ -59,8 +59,7 @@ export function undoTargetOf(
   promotion: PromotionToUndo,
   record: UndoRecord | undefined,
 ): UndoTarget {
-  const rehearsalMs = isRehearsing(record) ? record?.rehearsal?.startedMs : undefined;
-  return { promotion, rehearsalMs, pending: record?.pending };
+  return { promotion, ending: endingOf(record), pending: record?.pending };
 }
 
 /** Throws unless a majority of the standby's members responds, with the expected cluster ID. */
@@ -69,7 +68,7 @@ export async function readUndoEvidence(
   target: UndoTarget,
 ): Promise<UndoEvidence> {
   const { config, logger } = context;
-  const { promotion, rehearsalMs, pending } = target;
+  const { promotion, ending, pending } = target;
   using peers = await openPeerClient(standbyPeerSettings(config), logger);
   const { http, tls: peerTls } = peers;
   const { members: listed } = await Promise.any(
@@ -89,11 +88,11 @@ export async function readUndoEvidence(
     if (list.some(isOwn)) return 'this-undo';
     return list.some(isVirtual) ? 'another' : undefined;
   };
-  const removedId = promotion.removedId ?? (await findRemovedId(config.dataDir, rehearsalMs));
+  const removedId = promotion.removedId ?? (await findRemovedId(config.dataDir, ending));
   const [heldBy, leader, seal] = await Promise.all([
     askMajority(members, holderAt),
     traceOf(removedId),
-    traceOf(rehearsalMs === undefined ? undefined : sealOf(rehearsalMs)),
+    traceOf(ending.kind === 'rehearsal' ? sealOf(ending.startedMs) : undefined),
   ]);
   // A cluster with virtual members may have no leader to read from.
   const keys = heldBy ? undefined : await readKeys(context, { members, http, peerTls }, promotion);
@@ -105,7 +104,7 @@ export async function readUndoEvidence(
     heldBy === 'this-undo' && (pending?.step === 'seeding' || pending?.step === 'rolling-back');
   return {
     kind: 'undo',
-    isRehearsal: rehearsalMs !== undefined,
+    isRehearsal: ending.kind === 'rehearsal',
     mark: seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(keys?.mark, target),
     ...(leader === 'unknown' && !mayHaveSeeded && { trace: 'erased' }),
     ...(leader === 'removed' && !isInDoubt && { trace: 'present' }),
@@ -123,7 +122,7 @@ export async function guardUndo(
     // The undo of a real promotion always needs --cluster-id.
     const objection = findObjection(
       await readUndoEvidence(context, target),
-      target.rehearsalMs === undefined,
+      target.ending.kind === 'promotion',
     );
     if (objection === undefined) return {};
     const text = describeObjection(objection, target.promotion);
@@ -163,25 +162,19 @@ async function listStandbyAt(http: PeerHttp, url: string, standby: bigint): Prom
 }
 
 /** Earlier releases kept the ID only in the leader's record. */
-async function findRemovedId(
-  dataDir: DataDir,
-  rehearsalMs: number | undefined,
-): Promise<bigint | undefined> {
+async function findRemovedId(dataDir: DataDir, ending: Ending): Promise<bigint | undefined> {
   const summary = await readRecordSummary(dataDir.standby);
-  return summary?.hasEndedReplication && summary.rehearsalMs === rehearsalMs
-    ? summary.leader
-    : undefined;
+  return isSameEnding(ending, summary?.ending) ? summary?.leader : undefined;
 }
 
 function markOf(
   key: PromotionKey | undefined,
-  { promotion, rehearsalMs }: UndoTarget,
+  { promotion, ending }: UndoTarget,
 ): UndoEvidence['mark'] {
   if (key?.source !== promotion.source || key.standby !== promotion.standby) return undefined;
-  if (key.isRehearsal)
-    return Date.parse(key.promotedAt) === rehearsalMs ? 'same' : 'other-rehearsal';
+  if (key.kind === 'rehearsal') return isSameEnding(key, ending) ? 'same' : 'other-rehearsal';
   // The data directory does not say when a real promotion was made.
-  return rehearsalMs === undefined ? undefined : 'other-promotion';
+  return ending.kind === 'promotion' ? undefined : 'other-promotion';
 }
 
 /** Returns undefined if they cannot be read: a test may have changed the login. */

@@ -22,7 +22,7 @@ import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts
 import { readRecordSummary } from '../records/leader-record.ts';
 import {
   changed,
-  isRehearsing,
+  endingOf,
   type PendingUndo,
   type PromotionToUndo,
   type UndoRecord,
@@ -96,7 +96,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       standby: { clusterId: promotion.standby },
     };
     this.startedAt = new Date(pending.startedMs);
-    this.isRehearsal = isRehearsing(host.store.record.undo);
+    this.isRehearsal = endingOf(host.store.record.undo).kind === 'rehearsal';
     this.#saved = pending.saved;
     this.#epoch = pending.epoch;
     this.#revision = pending.revision;

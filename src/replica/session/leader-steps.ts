@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Condition } from '../../base/util/condition.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { encodeNoOp } from '../core/adoption.ts';
+import type { Ending } from '../core/ending.ts';
 import type { Leader } from '../core/leader.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { leadershipOf } from '../core/terms.ts';
@@ -72,9 +73,9 @@ export class LeaderSteps {
     revisionsToSkip: number,
     signal: AbortSignal,
     keepWatches = false,
-    rehearsalMs?: number,
+    ending?: Ending,
   ): Promise<void> {
-    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip, keepWatches, rehearsalMs));
+    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip, keepWatches, ending));
     await this.#host.stepped.until(() => this.#leader.hasEndedReplication, { signal });
   }
 

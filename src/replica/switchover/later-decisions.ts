@@ -36,7 +36,7 @@ export async function isStandbyPromoted(
 ): Promise<boolean> {
   const { dataDir } = config;
   if (await isMarkedPromoted(dataDir)) return true;
-  if ((await readRecordSummary(dataDir.standby))?.hasEndedReplication === true) return true;
+  if ((await readRecordSummary(dataDir.standby))?.ending !== undefined) return true;
   const lists = await readLists(standby, standbyPeerSettings(config), logger);
   return lists.some(voters => isIndependent(standby, voters));
 }

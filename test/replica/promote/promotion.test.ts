@@ -23,7 +23,7 @@ const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, .
  * requests, then goes silent.
  */
 class CaughtUpStandby implements Promotable {
-  isRehearsal = false;
+  ending = undefined;
   followsRehearsal = false;
   prepareRehearsal = async () => [];
   requireNoForwarding = () => undefined;

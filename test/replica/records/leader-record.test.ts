@@ -33,7 +33,7 @@ test('a record is read back after a restart', async () => {
     lastTerm: 5,
     requiredSourceIndex: 20,
     members: of.members,
-    hasEndedReplication: true,
+    ending: { kind: 'promotion' },
   });
 });
 
@@ -79,7 +79,7 @@ test('reads a record in the older format, which has no learner ID', async () => 
     lastTerm: 5,
     requiredSourceIndex: 20,
     members: [],
-    hasEndedReplication: false,
+    ending: undefined,
   });
 });
 

@@ -14,7 +14,7 @@ import {
   type UndoRecord,
 } from '../../../src/replica/records/undo-record.ts';
 
-function stateWith(undo: Partial<UndoState>, rest: Partial<State> = {}): State {
+function stateWith(undo: Partial<Omit<UndoState, 'kind'>>, rest: Partial<State> = {}): State {
   return {
     ha: true,
     afterPromote: false,
@@ -28,7 +28,7 @@ function stateWith(undo: Partial<UndoState>, rest: Partial<State> = {}): State {
     planning: undefined,
     switchover: undefined,
     failback: undefined,
-    undo: { isRehearsal: true, step: undefined, isOwnUndo: false, otherOwner: undefined, ...undo },
+    undo: { kind: 'rehearsal', step: undefined, isOwnUndo: false, otherOwner: undefined, ...undo },
     ...rest,
   };
 }
