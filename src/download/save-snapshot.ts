@@ -30,6 +30,8 @@ export interface SaveOptions {
   readonly sizes: Pick<DatabaseSizes, 'read'>;
   /** The snapshot directory. The next start removes unfinished files from it. */
   readonly dir: string;
+  /** The disk space that the snapshot must leave free, in place of the usual reserve. */
+  readonly reserveBytes?: number | undefined;
   readonly policy: TransferPolicy;
   /** Called with the bytes received so far, and the total. The count falls after a restart. */
   readonly onProgress?: (bytes: number, totalBytes: number) => void;
@@ -120,7 +122,7 @@ async function download(options: SaveOptions, method: Method): Promise<string> {
     .catch(() => undefined);
   try {
     await mkdir(dir, { recursive: true, mode: 0o700 });
-    const shortage = await diskSpaceShortage(dir, Number(dbSize ?? 0));
+    const shortage = await diskSpaceShortage(dir, Number(dbSize ?? 0), options.reserveBytes);
     if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
     const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });
     await pipeline(snapshotChunks({ ...options, client, signal: combined }, method, received), out);

@@ -28,6 +28,8 @@ export interface SaveOptions {
   readonly from: { readonly client: EtcdClient; readonly name: string; readonly revision: number };
   /** Monitors the old source's quota during the download. A fenced cluster does not need that. */
   readonly sizes?: Pick<DatabaseSizes, 'read'>;
+  /** The disk space that the snapshot must leave free, in place of the usual reserve. */
+  readonly reserveBytes?: number | undefined;
   readonly policy: TransferPolicy;
   readonly promoted: EtcdClient;
   /** Replaced if it exists. */
@@ -85,7 +87,10 @@ async function save<Comparison extends object>(
   return saved;
 }
 
-type DownloadOptions = Pick<SaveOptions, 'from' | 'sizes' | 'policy' | 'folder' | 'signal'>;
+type DownloadOptions = Pick<
+  SaveOptions,
+  'from' | 'sizes' | 'policy' | 'folder' | 'reserveBytes' | 'signal'
+>;
 
 /** Writes snapshot.db into a new folder, and checks it. The caller must sync the folder. */
 export async function downloadSnapshot(options: DownloadOptions): Promise<SnapshotFile> {
@@ -103,12 +108,14 @@ export async function downloadSnapshot(options: DownloadOptions): Promise<Snapsh
   throw new SyncerError('FAILBACK_FAILED', text);
 }
 
-function download({ from, sizes, policy, folder, signal }: DownloadOptions): Promise<string> {
+function download(options: DownloadOptions): Promise<string> {
+  const { from, sizes, policy, folder, reserveBytes, signal } = options;
   const error = new SyncerError('FAILBACK_FAILED', `${from.name} stopped sending its snapshot`);
   return saveSnapshot({
     client: from.client,
     sizes: sizes ?? { read: async () => [] },
     dir: folder,
+    reserveBytes,
     policy,
     stall: { timeoutMs: STALLED_MS, error },
     signal,

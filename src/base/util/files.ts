@@ -38,10 +38,14 @@ export async function freeBytes(dir: string): Promise<number> {
  * Checks that a file of `bytes` fits into `dir` while leaving the reserve for the log and the
  * state. Returns a description of the shortage, or undefined if there is enough space.
  */
-export async function diskSpaceShortage(dir: string, bytes: number): Promise<string | undefined> {
+export async function diskSpaceShortage(
+  dir: string,
+  bytes: number,
+  reserveBytes = RESERVE_BYTES,
+): Promise<string | undefined> {
   const free = await freeBytes(dir);
-  if (free >= bytes + RESERVE_BYTES) return undefined;
-  const needed = `${formatBytes(bytes)} plus a reserve of ${formatBytes(RESERVE_BYTES)}`;
+  if (free >= bytes + reserveBytes) return undefined;
+  const needed = `${formatBytes(bytes)} plus a reserve of ${formatBytes(reserveBytes)}`;
   return `${formatBytes(free)} free, need ${needed}`;
 }
 

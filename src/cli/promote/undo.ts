@@ -4,6 +4,7 @@ import { pause } from '../../base/util/pause.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import type { SavedChanges } from '../../old-source/save.ts';
+import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import { RECENT_WRITE_MS } from '../../server/status/fields/old-source-status.ts';
 import type { Status } from '../../server/status/status.ts';
@@ -31,7 +32,7 @@ export interface UndoMethod {
   /** undefined if the standby is not promoted, as when the command is repeated. */
   readonly plan: UndoPlan | undefined;
   /** Saves the standby's own writes, and makes it a standby again. */
-  carryOut(): Promise<SavedChanges>;
+  carryOut(): Promise<SaveOutcome>;
   /** Waits until the standby has caught up. Returns the reason if that cannot be awaited. */
   follow(): Promise<string | undefined>;
 }
@@ -40,6 +41,8 @@ interface UndoResult {
   readonly outcome: 'ready' | 'not-ready' | 'undone' | 'not-promoted';
   readonly plan?: UndoPlan;
   readonly saved?: SavedChanges;
+  /** Why a rehearsal's writes were discarded without a copy. */
+  readonly unsaved?: string;
   /** Why the standby is not known to have caught up. */
   readonly pending?: string | undefined;
 }
@@ -79,7 +82,8 @@ async function carryOut(
   }
   await confirm(`Discard what clients have written to cluster ${id}?`, flags);
   const saved = await method.carryOut();
-  return { outcome: 'undone', plan, saved, pending: await method.follow() };
+  const copy = 'unsaved' in saved ? saved : { saved };
+  return { outcome: 'undone', plan, ...copy, pending: await method.follow() };
 }
 
 /** See `UndoMethod.follow`. */
@@ -126,12 +130,13 @@ function useLines({ later_revisions: later }: UndoPlan, service: Status | undefi
   ].filter(line => line !== false);
 }
 
-function endLines({ outcome, saved, pending }: UndoResult): string[] {
+function endLines({ outcome, saved, unsaved, pending }: UndoResult): string[] {
   if (outcome === 'ready' || outcome === 'not-ready') return [outcome.replace('-', ' ')];
   const lost = saved?.compacted_revision;
   return [
     saved &&
       `Saved ${formatCountOf(saved.changes, 'change')}: ${join(saved.folder, 'changes.jsonl')}`,
+    unsaved && `Warning: the rehearsal's writes were not saved: ${unsaved}`,
     lost &&
       `Warning: the standby had compacted revision ${lost}, so the changes up to it lack deletions and overwritten values.`,
     outcome === 'undone' ? 'The promotion is undone.' : 'The standby is not promoted.',

@@ -22,6 +22,10 @@ const body = z.strictObject({
   lease_limit: count.default(LEASE_LIMIT_SECONDS),
   keep_watches: z.boolean().default(false),
   rehearsal: z.boolean().default(false),
+  cluster_id: z
+    .string()
+    .regex(/^[1-9a-f][0-9a-f]{0,15}$/)
+    .optional(),
 });
 
 export const PROMOTE_PATH = '/v1/promote';
@@ -65,6 +69,7 @@ async function readPromotionRequest(request: IncomingMessage): Promise<Promotion
     leaseLimit: lease_limit,
     keepWatches: parsed.data.keep_watches,
     ...(parsed.data.rehearsal && { rehearsal: true }),
+    ...(parsed.data.cluster_id !== undefined && { standbyId: parsed.data.cluster_id }),
   };
 }
 
@@ -81,5 +86,6 @@ export function promotionBody(request: PromotionRequest): z.input<typeof body> {
     ...(request.leaseLimit === LEASE_LIMIT_SECONDS ? {} : { lease_limit: request.leaseLimit }),
     ...(request.keepWatches ? { keep_watches: true } : {}),
     ...(request.rehearsal ? { rehearsal: true } : {}),
+    ...(request.standbyId === undefined ? {} : { cluster_id: request.standbyId }),
   };
 }

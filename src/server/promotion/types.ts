@@ -51,6 +51,8 @@ export interface PromotionRequest {
   readonly keepWatches?: boolean;
   /** A failover that keeps following the source, and can be undone. It implies `acceptLoss`. */
   readonly rehearsal?: boolean;
+  /** --cluster-id, in hex: confirms a failover at a standby that has lost the proof of its rehearsal. */
+  readonly standbyId?: string;
 }
 
 /**
@@ -341,6 +343,7 @@ export function promoteCommandLine(request: PromotionRequest): string {
     ...(leaseGrace === 0 ? [] : [`--lease-grace=${leaseGrace}`]),
     ...(leaseLimit === LEASE_LIMIT_SECONDS ? [] : [`--lease-limit=${leaseLimit}`]),
     ...(request.keepWatches ? ['--keep-watches'] : []),
+    ...(request.standbyId === undefined ? [] : [`--cluster-id=${request.standbyId}`]),
   ].join(' ');
 }
 
