@@ -1,9 +1,9 @@
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
-import { errorText, toSyncerError } from '../../../base/errors/errors.ts';
-import type { Logger } from '../../../base/logger.ts';
-import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
-import { toBigInt, toNumber } from '../../../etcd/client/int64.ts';
-import type { etcdserverpb as pb } from '../../../etcd/wire/generated/rpc.js';
+import { errorText, toSyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { etcdserverpb as pb } from '../wire/generated/rpc.js';
+import type { EtcdClient } from './etcd-client.ts';
+import { toBigInt, toNumber } from './int64.ts';
 
 /**
  * Several streams are needed because a member handles each stream's keepalives serially, and may
@@ -43,7 +43,7 @@ interface KeepaliveStreamsOptions {
 }
 
 /**
- * Sends lease keepalives to the destination for LeaseKeeper, over as many gRPC streams as needed.
+ * Sends lease keepalives to the destination, over as many gRPC streams as needed.
  *
  * Streams are replaced so often that none carries the same lease twice. The reason is `etcd
  * grpc-proxy`, which renews a lease by itself for as long as a stream that named it is open, and
