@@ -93,8 +93,9 @@ export class EtcdClient extends EtcdConnection {
    * Returns a client of one endpoint whose calls and streams share one new connection, and
    * so reach the same member even behind a load balancer. Close it before this client.
    */
-  onNewConnection(endpoint: string): EtcdClient {
+  onNewConnection(endpoint: string, calls: { readonly deadlineMs?: number } = {}): EtcdClient {
     const options = this.optionsWith({
+      ...calls,
       usesHttp2: true,
       compression: undefined,
       endpoints: [endpoint],
@@ -165,10 +166,14 @@ export class EtcdClient extends EtcdConnection {
     );
   }
 
-  compact(revision: number): Promise<pb.CompactionResponse> {
+  /** With `physical`, it waits until the member has freed the pages. */
+  compact(
+    revision: number,
+    options: { readonly physical?: true } = {},
+  ): Promise<pb.CompactionResponse> {
     return this.call(
       'KV/Compact',
-      encode(pb.CompactionRequest, { revision: toLong(revision) }),
+      encode(pb.CompactionRequest, { ...options, revision: toLong(revision) }),
       pb.CompactionResponse,
     );
   }
@@ -283,6 +288,17 @@ export class EtcdClient extends EtcdConnection {
   /** Makes the member read its database into the page cache. Unlike HashKV, it blocks no writes. */
   async preloadDatabase(): Promise<void> {
     await this.call(HASH, EMPTY_BYTES, AS_BYTES);
+  }
+
+  /** The member serves no requests meanwhile. */
+  async defragment(): Promise<void> {
+    await this.call('Maintenance/Defragment', EMPTY_BYTES, AS_BYTES);
+  }
+
+  async disarmNoSpace(memberId: bigint): Promise<void> {
+    // AlarmRequest: 1 action (DEACTIVATE), 2 memberID, 3 alarm (NOSPACE).
+    const request = new Writer().uintField(1, 2).int64Field(2, memberId).uintField(3, 1);
+    await this.call('Maintenance/Alarm', request.finish(), AS_BYTES);
   }
 
   status(): Promise<pb.StatusResponse> {
