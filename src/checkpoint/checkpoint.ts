@@ -11,7 +11,7 @@ import { toId, toNumber } from '../etcd/client/int64.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../etcd/wire/txn-encode.ts';
-import type { Checkpoint, Promoted } from './types.ts';
+import type { Checkpoint, Opening, OpeningProgress } from './types.ts';
 
 /*
  * Encodes, reads and replaces the checkpoint: the destination key that records how far replication
@@ -83,7 +83,7 @@ export function filterHash({ text }: Pick<KeyFilter, 'text'>): string {
  * number cannot hold 64 bits. The learner's ID is stored as `seat`.
  */
 export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
-  const { known, seeding, audited, promoted, upstream = [] } = checkpoint;
+  const { known, seeding, audited, opening, upstream = [] } = checkpoint;
   const fields = {
     format: formatOf(checkpoint),
     cluster_id: checkpoint.clusterId.toString(16),
@@ -103,7 +103,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     follows_failback: checkpoint.followsFailback || undefined,
     serves_other_pairs: checkpoint.servesOtherPairs || undefined,
     audited: audited && [audited.revision, audited.version],
-    promoted: promoted && encodePromoted(promoted),
+    promoted: opening && encodeOpening(opening),
     filter: checkpoint.filter,
     skips_auth: checkpoint.skipsAuth || undefined,
     keeps_foreign: checkpoint.keepsForeign || undefined,
@@ -120,32 +120,32 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
 }
 
 function formatOf(checkpoint: Checkpoint): number {
-  const { source, promoted, savedRevision, history, diverged, successor } = checkpoint;
-  if (promoted?.isRehearsal) return REHEARSAL_FORMAT_VERSION;
-  if (promoted !== undefined) return PROMOTED_FORMAT_VERSION;
+  const { source, opening, savedRevision, history, diverged, successor } = checkpoint;
+  if (opening?.kind === 'rehearsing') return REHEARSAL_FORMAT_VERSION;
+  if (opening !== undefined) return PROMOTED_FORMAT_VERSION;
   if (savedRevision !== undefined) return FAILBACK_FORMAT_VERSION;
   if (source !== undefined) return SOURCE_KIND_FORMAT_VERSION;
   const isFirstHistory = [history, diverged, successor].every(value => value === undefined);
   return isFirstHistory ? FORMAT_VERSION : HISTORIES_FORMAT_VERSION;
 }
 
-function encodePromoted(promoted: Promoted): object {
+function encodeOpening(opening: OpeningProgress): object {
   return {
-    at_ms: promoted.atMs,
-    complete: promoted.isComplete,
-    highest_revision: promoted.highestRevision,
-    open_ms: promoted.openMs,
-    open_revision: promoted.openRevision,
-    witness: promoted.witness?.toString(16),
-    keys: promoted.keys && {
-      prefixes: promoted.keys.prefixes,
-      exclude_prefixes: promoted.keys.excludePrefixes,
-      dest_prefix: promoted.keys.destPrefix,
+    at_ms: opening.atMs,
+    complete: opening.isComplete,
+    highest_revision: opening.highestRevision,
+    open_ms: opening.openMs,
+    open_revision: opening.openRevision,
+    witness: opening.witness?.toString(16),
+    keys: opening.keys && {
+      prefixes: opening.keys.prefixes,
+      exclude_prefixes: opening.keys.excludePrefixes,
+      dest_prefix: opening.keys.destPrefix,
     },
-    bump_to: promoted.bumpTo,
-    lease_grace: promoted.leaseGrace,
-    lease_limit: promoted.leaseLimit,
-    leases_settled: promoted.areLeasesSettled,
+    bump_to: opening.bumpTo,
+    lease_grace: opening.leaseGrace,
+    lease_limit: opening.leaseLimit,
+    leases_settled: opening.areLeasesSettled,
   };
 }
 
@@ -187,7 +187,7 @@ const SELECTION = z
     }),
   );
 
-const PROMOTED = z
+const OPENING = z
   .object({
     at_ms: NATURAL,
     complete: z.boolean(),
@@ -202,7 +202,7 @@ const PROMOTED = z
     leases_settled: z.boolean(),
   })
   .transform(
-    (fields): Promoted => ({
+    (fields): OpeningProgress => ({
       atMs: fields.at_ms,
       isComplete: fields.complete,
       highestRevision: fields.highest_revision,
@@ -255,10 +255,13 @@ const STORED = z.discriminatedUnion('format', [
   COMMON_FIELDS.extend({ format: z.literal(FAILBACK_FORMAT_VERSION), saved_revision: NATURAL }),
   // `promoted` is required in this format, so that replication cannot continue from a checkpoint
   // that lacks it.
-  COMMON_FIELDS.extend({ format: z.literal(PROMOTED_FORMAT_VERSION), promoted: PROMOTED }),
+  COMMON_FIELDS.extend({
+    format: z.literal(PROMOTED_FORMAT_VERSION),
+    promoted: OPENING.transform((progress): Opening => ({ ...progress, kind: 'promoted' })),
+  }),
   COMMON_FIELDS.extend({
     format: z.literal(REHEARSAL_FORMAT_VERSION),
-    promoted: PROMOTED.transform((promoted): Promoted => ({ ...promoted, isRehearsal: true })),
+    promoted: OPENING.transform((progress): Opening => ({ ...progress, kind: 'rehearsing' })),
   }),
 ]);
 
@@ -280,7 +283,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     servesOtherPairs: fields.serves_other_pairs,
     audited: fields.audited,
     savedRevision: fields.format === FAILBACK_FORMAT_VERSION ? fields.saved_revision : undefined,
-    promoted: 'promoted' in fields ? fields.promoted : undefined,
+    opening: 'promoted' in fields ? fields.promoted : undefined,
     filter: fields.filter,
     skipsAuth: fields.skips_auth,
     keepsForeign: fields.keeps_foreign,

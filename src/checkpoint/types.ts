@@ -51,8 +51,8 @@ export interface Checkpoint {
   readonly servesOtherPairs?: boolean | undefined;
   /** Up to where other clients' writes at the destination are known to have left its keys alone. */
   readonly audited?: AuditMark | undefined;
-  /** Set once the destination is promoted. Nothing is replicated to it afterwards. */
-  readonly promoted?: Promoted | undefined;
+  /** Set while the destination belongs to its clients. Nothing is replicated to it meanwhile. */
+  readonly opening?: Opening | undefined;
   /** Hash of the filter that the destination was written with; see filterHash. */
   readonly filter?: string | undefined;
   /**
@@ -97,10 +97,24 @@ export interface KnownEntry {
   readonly id: bigint;
 }
 
-/** Records that replication has ended, and how far the promotion has got. */
-export interface Promoted {
-  /** True if the learner stays, and replication continues once the promotion is taken back. */
-  readonly isRehearsal?: true | undefined;
+/** Why the destination is opened to clients. Both kinds are stored as `promoted`, in different formats. */
+export type Opening = Promoted | Rehearsing;
+
+/** Replication has ended, and the destination is the primary. */
+export interface Promoted extends OpeningProgress {
+  readonly kind: 'promoted';
+}
+
+/** The source is still the primary. The learner stays, and the clients' writes will be discarded. */
+export interface Rehearsing extends OpeningProgress {
+  readonly kind: 'rehearsing';
+}
+
+export type OpenedCheckpoint = Checkpoint & { readonly opening: Opening };
+export type RehearsalCheckpoint = Checkpoint & { readonly opening: Rehearsing };
+
+/** How far the steps have got that a promotion and a rehearsal share. */
+export interface OpeningProgress {
   /** When replication ended, as Unix time in milliseconds. */
   readonly atMs: number;
   /**

@@ -1,4 +1,5 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { promotionOf } from '../checkpoint/opening.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
@@ -124,9 +125,9 @@ export class FailoverReadiness {
     const alarm = await findAlarm(client, config.checkpointPrefix);
     if (alarm !== undefined) return answerTo(alarm);
     const checkpoint = await readStandby(client, keyFilterOf(config), sourceId);
-    const { openMs, isRehearsal } = checkpoint.promoted ?? {};
+    const { openMs } = promotionOf(checkpoint) ?? {};
     // After a failback that this instance has missed, a failover would promote the other cluster.
-    if (openMs !== undefined && !isRehearsal && this.#host.pipeline() === undefined)
+    if (openMs !== undefined && this.#host.pipeline() === undefined)
       return blockedBy({
         code: 'DEST_PROMOTED',
         message: 'the destination has already been promoted',

@@ -39,17 +39,17 @@ export function oldSourceOfMirror(
       readCheckpoint(destination, checkpointKey(prefix, clusterId)),
       signal,
     );
-    if (checkpoint?.promoted === undefined) return undefined;
+    if (checkpoint?.opening === undefined) return undefined;
     const learnerId = checkpoint.learnerId ?? (await config.dataDir.identity.read())?.memberId;
     const reverseKey = fromByteString(checkpointKey(prefix, answeredBy));
     return await EtcdObserver.open(
       { ...context },
       {
         clusterId,
-        promotionId: checkpoint.promoted.atMs,
+        promotionId: checkpoint.opening.atMs,
         commonRevision: checkpoint.revision,
-        openRevision: checkpoint.promoted.openRevision,
-        openMs: checkpoint.promoted.openMs,
+        openRevision: checkpoint.opening.openRevision,
+        openMs: checkpoint.opening.openMs,
         isCurrent,
         isStandby: client => hasReverseCheckpoint(client, reverseKey, checkpoint),
         openPromoted: async () => {

@@ -61,7 +61,7 @@ class Attempt {
       (await this.#awaitSource(signal => findClusterId(this.#context, identify, signal)));
     const checkpoint = await readCheckpointEarly(this.#context, clusterId);
     if (checkpoint !== undefined) {
-      if (checkpoint.promoted?.areLeasesSettled) this.#options.onPromotedBefore(clusterId);
+      if (checkpoint.opening?.areLeasesSettled) this.#options.onPromotedBefore(clusterId);
       // The pipeline waits for the end of a rehearsal.
       if (isPromoted(checkpoint)) refusePromoted(checkpoint);
       validateHistory(checkpoint, { history: (await config.dataDir.history.read()) ?? 0 });

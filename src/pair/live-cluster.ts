@@ -152,9 +152,9 @@ async function findPrimary(
   );
   // With the configuration of an earlier direction, the later promotion counts.
   const back = factsOf(source)?.checkpoints.find(each => each.clusterId === facts.clusterId);
-  if (forward && (isActive(forward) || forward.promoted?.isRehearsal)) return 'source';
-  if (back && (isActive(back) || back.promoted?.isRehearsal)) return 'destination';
-  return (forward?.promoted?.atMs ?? 0) > (back?.promoted?.atMs ?? 0) ? 'destination' : 'source';
+  if (forward && (isActive(forward) || forward.opening?.kind === 'rehearsing')) return 'source';
+  if (back && (isActive(back) || back.opening?.kind === 'rehearsing')) return 'destination';
+  return (forward?.opening?.atMs ?? 0) > (back?.opening?.atMs ?? 0) ? 'destination' : 'source';
 }
 
 /** A user who may not read the data directory can still name both clusters. */

@@ -45,7 +45,7 @@ export function findMapping(
   const [from, to] = [sideOf(cluster, timeline.clusterId), sideOf(cluster, clusterId)];
   if ((checkpoint && isActive(checkpoint)) || (to === 'destination' && primary === 'source'))
     throw refuse(STANDBY);
-  const isSuccessor = checkpoint?.promoted !== undefined || (from && to && to === primary);
+  const isSuccessor = checkpoint?.opening !== undefined || (from && to && to === primary);
   if (!isSuccessor && allowedId === undefined) {
     const other =
       timeline.clusterId === 0n ? 'which has no member of the snapshot' : `not to ${wanted}`;
@@ -53,7 +53,7 @@ export function findMapping(
   }
 
   const filter = keyFilterOf(config);
-  const promotedKeys = checkpoint?.promoted?.keys;
+  const promotedKeys = checkpoint?.opening?.keys;
   if (promotedKeys !== undefined) {
     const checkpointPrefix = utf8ToByteString(config.checkpointPrefix);
     const recorded = new KeyFilter({ ...promotedKeys, checkpointPrefix });
@@ -93,7 +93,7 @@ export function requireUnmirrored(config: Config, cluster: LiveCluster, plan: Re
 
 /** During a rehearsal, the keys belong to the cluster's clients. */
 function mirrorsInto({ checkpoints }: LiveCluster): Checkpoint[] {
-  return checkpoints.filter(each => isActive(each) && each.promoted === undefined);
+  return checkpoints.filter(each => isActive(each) && each.opening === undefined);
 }
 
 function refusal({ context, clusterId }: LiveCluster, reason: string): SyncerError {

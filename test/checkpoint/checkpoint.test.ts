@@ -16,6 +16,7 @@ const seeding = fc.record({
 });
 const promoted = fc
   .record({
+    kind: fc.constantFrom('promoted' as const, 'rehearsing' as const),
     atMs: number,
     isComplete: fc.boolean(),
     highestRevision: number,
@@ -40,7 +41,7 @@ const checkpoint: fc.Arbitrary<Checkpoint> = fc
     partsDone: number,
     isChangingAuth: fc.option(fc.constant(true as const), { nil: undefined }),
     seeding: fc.option(seeding, { nil: undefined }),
-    promoted: fc.option(promoted, { nil: undefined }),
+    opening: fc.option(promoted, { nil: undefined }),
     filter: fc.option(fc.string(), { nil: undefined }),
     skipsAuth: fc.option(fc.constant(true), { nil: undefined }),
     keepsForeign: fc.option(fc.constant(true), { nil: undefined }),
@@ -83,6 +84,7 @@ test.each([
 
 const WHOLE = { clusterId: 1n, index: 1, term: 1, revision: 1, writer: 'w', partsDone: 0 };
 const PROMOTED = {
+  kind: 'promoted' as const,
   atMs: 1,
   isComplete: true,
   highestRevision: 5,
@@ -98,21 +100,21 @@ function jsonOf(value: Checkpoint): Record<string, unknown> {
 
 test('raises the format number when older releases must not continue from the checkpoint', () => {
   expect(jsonOf(WHOLE).format).toBe(1);
-  expect(jsonOf({ ...WHOLE, promoted: PROMOTED }).format).toBe(2);
-  expect(jsonOf({ ...WHOLE, promoted: PROMOTED, history: 5 }).format).toBe(2);
+  expect(jsonOf({ ...WHOLE, opening: PROMOTED }).format).toBe(2);
+  expect(jsonOf({ ...WHOLE, opening: PROMOTED, history: 5 }).format).toBe(2);
   expect(jsonOf({ ...WHOLE, history: 5 }).format).toBe(3);
   expect(jsonOf({ ...WHOLE, diverged: 'why' }).format).toBe(3);
   expect(jsonOf({ ...WHOLE, successor: 2n }).format).toBe(3);
 });
 
 test('marks a rehearsal by format 7 alone, and only with a promotion record', () => {
-  const rehearsal: Checkpoint = { ...WHOLE, promoted: { ...PROMOTED, isRehearsal: true } };
+  const rehearsal: Checkpoint = { ...WHOLE, opening: { ...PROMOTED, kind: 'rehearsing' } };
   const json = jsonOf(rehearsal);
   const decode = (value: object) => decodeCheckpoint(Buffer.from(JSON.stringify(value)));
-  expect(json).toEqual({ ...jsonOf({ ...WHOLE, promoted: PROMOTED }), format: 7 });
+  expect(json).toEqual({ ...jsonOf({ ...WHOLE, opening: PROMOTED }), format: 7 });
   expect(jsonOf({ ...rehearsal, source: 'watch', history: 5 }).format).toBe(7);
   expect(decode(json)).toEqual(rehearsal);
-  expect(decode({ ...json, format: 2 }).promoted).toEqual(PROMOTED);
+  expect(decode({ ...json, format: 2 }).opening).toEqual(PROMOTED);
   expect(() => decode({ ...json, promoted: undefined })).toThrow('promoted');
 });
 
@@ -137,7 +139,7 @@ test.each([
   ['has an invalid time', { at_ms: 'now' }],
   ['has a negative opening time', { open_ms: -1 }],
 ])('rejects a promotion record that %s', (_, change) => {
-  const json = jsonOf({ ...WHOLE, promoted: PROMOTED });
+  const json = jsonOf({ ...WHOLE, opening: PROMOTED });
   const mark = change === undefined ? undefined : { ...(json.promoted as object), ...change };
   const forged = Buffer.from(JSON.stringify({ ...json, promoted: mark }));
   expect(() => decodeCheckpoint(forged)).toThrow(

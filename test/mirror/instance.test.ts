@@ -7,7 +7,7 @@ import { SyncerError } from '../../src/base/errors/errors.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { Metrics } from '../../src/base/metrics.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import type { Direction } from '../../src/mirror/failback/direction.ts';
+import type { Direction } from '../../src/mirror/direction.ts';
 import { MirrorInstance } from '../../src/mirror/instance.ts';
 import { MirrorMode } from '../../src/mirror/mirror-mode.ts';
 import { replicate } from '../../src/mirror/replicate.ts';

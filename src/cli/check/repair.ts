@@ -7,7 +7,7 @@ import {
   REPAIR_PATH,
   type RepairBody,
   type RepairResponse,
-} from '../../mirror/check/repair-route.ts';
+} from '../../mirror/repair-route.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { ActiveInstance } from '../service/active-instance.ts';
 

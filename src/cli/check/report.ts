@@ -1,9 +1,9 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { REPAIR_ACTIONS, type RepairStep } from '../../mirror/check/repair-plan.ts';
-import type { RepairResponse } from '../../mirror/check/repair-route.ts';
 import { type CheckReport, resultOf, STALE_MESSAGE } from '../../mirror/check/report.ts';
 import type { Difference } from '../../mirror/check/types.ts';
+import type { RepairResponse } from '../../mirror/repair-route.ts';
 import { escaped } from '../inspect/snapshot-report.ts';
 
 /*

@@ -65,10 +65,10 @@ function stateOfCheckpoint(value: Uint8Array): Following['state'] | undefined {
   const checkpoint = tryDecodeCheckpoint(value);
   // `promote --standby-only` uses a format of its own until it ends. A manual promotion puts text.
   if (checkpoint === undefined) return decodeJson(VERSIONED, value) && 'promoting';
-  const { promoted, successor } = checkpoint;
-  if (promoted === undefined) return successor === undefined ? 'following' : undefined;
-  if (promoted.isRehearsal) return 'rehearsing';
-  return promoted.openMs === undefined ? 'promoting' : undefined;
+  const { opening, successor } = checkpoint;
+  if (opening === undefined) return successor === undefined ? 'following' : undefined;
+  if (opening.kind === 'rehearsing') return 'rehearsing';
+  return opening.openMs === undefined ? 'promoting' : undefined;
 }
 
 /** A primary has virtual members too while a switchover begins, but one of its own members leads it. */

@@ -87,7 +87,7 @@ export class AlignedPairs {
         const { index, revision: sourceRevision } = checkpoint;
         return { index, sourceRevision, destinationRevision: revision };
       }
-      if (checkpoint.promoted !== undefined) {
+      if (checkpoint.opening !== undefined) {
         const text = `${reason}; use --snapshot to compare its earlier state with a snapshot of the source`;
         throw new SyncerError('CHECK_NO_PAIR', text);
       }
@@ -150,8 +150,8 @@ export class AlignedPairs {
  * source revision, or only a compacted one.
  */
 export function unalignedReason(checkpoint: Checkpoint, beyond: number): string | undefined {
-  if (checkpoint.promoted !== undefined) {
-    const purpose = checkpoint.promoted.isRehearsal ? ' for a rehearsal' : '';
+  if (checkpoint.opening !== undefined) {
+    const purpose = checkpoint.opening.kind === 'rehearsing' ? ' for a rehearsal' : '';
     return `the destination was promoted${purpose}, and clients may have written to it since`;
   }
   if (checkpoint.seeding !== undefined) return 'the destination is being seeded from a snapshot';

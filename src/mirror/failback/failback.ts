@@ -196,7 +196,7 @@ export async function readProgress(
 ): Promise<'waiting' | 'seeding' | 'done' | 'aborted'> {
   const { client } = pair.old;
   const { checkpoint } = await readCheckpoint(client, reverseKeys(pair).checkpoint);
-  if (checkpoint === undefined || checkpoint.promoted !== undefined) return 'aborted';
+  if (checkpoint === undefined || checkpoint.opening !== undefined) return 'aborted';
   if (checkpoint.writer === FAILBACK_WRITER) return 'waiting';
   return checkpoint.savedRevision === undefined ? 'done' : 'seeding';
 }
@@ -213,7 +213,7 @@ function describePair(pair: Pair, { commonRevision }: FailbackOptions): MirrorFa
     promoted: describe(promoted),
     revision: old.revision,
     promoted_revision: promoted.revision,
-    promoted_at: record?.promoted && new Date(record.promoted.atMs).toISOString(),
+    promoted_at: record?.opening && new Date(record.opening.atMs).toISOString(),
     common_revision: commonRevision ?? record?.revision,
     already_prepared: false,
     stale_learners: [],

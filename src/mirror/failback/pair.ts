@@ -31,7 +31,7 @@ export async function withPair<T>(context: Context, work: (pair: Pair) => Promis
   const swapped = { old: destination, promoted: source, forward: opposite, reverse: context };
   const wasPromotedLast =
     hasReplaced({ source: destination, destination: source }) &&
-    checkpointBetween(destination, source)?.promoted !== undefined;
+    checkpointBetween(destination, source)?.opening !== undefined;
   const hasReverseOptions = wasPromotedLast || findReversal(swapped)?.savedRevision !== undefined;
   return await work({ ...(hasReverseOptions ? swapped : asGiven), hasReverseOptions });
 }

@@ -23,7 +23,7 @@ export function hasReplaced({ source, destination }: Sides): boolean {
   const own = checkpointBetween(source, destination);
   const ended = checkpointBetween(destination, source);
   const isLater = (own?.history ?? 0) > timeOf(ended);
-  return ended?.promoted !== undefined && own?.successor === undefined && isLater;
+  return ended?.opening !== undefined && own?.successor === undefined && isLater;
 }
 
 /** Returns the checkpoint of replication from `source` to `destination`. */
@@ -38,7 +38,7 @@ export function checkpointBetween(
 export function findReversal({ old, promoted }: Clusters): Checkpoint | undefined {
   const record = checkpointBetween(old, promoted);
   const reverse = checkpointBetween(promoted, old);
-  if (record?.promoted === undefined || reverse === undefined) return undefined;
+  if (record?.opening === undefined || reverse === undefined) return undefined;
   return isActive(reverse) && timeOf(reverse) > timeOf(record) ? reverse : undefined;
 }
 
@@ -60,19 +60,19 @@ export function findRefusal(
   const filter = filterHash(keyFilterOf(config));
   const isPrimary = old.checkpoints.some(
     each =>
-      each.promoted !== undefined &&
+      each.opening !== undefined &&
       (each.clusterId === promoted.clusterId || each.filter === filter) &&
       timeOf(each) >= timeOf(record),
   );
-  if ([record, checkpointBetween(promoted, old)].some(each => each?.promoted?.isRehearsal))
+  if ([record, checkpointBetween(promoted, old)].some(each => each?.opening?.kind === 'rehearsing'))
     return 'the standby is in a rehearsal: end it with `etcd-syncer promote --undo`';
-  if (record !== undefined && record.promoted === undefined)
+  if (record !== undefined && record.opening === undefined)
     return `${newName} has not been promoted, and is still the standby of ${oldName}`;
   if (isPrimary)
     return `--source-endpoints names ${oldName}, which was promoted last and must not be overwritten: use the options of the etcd-syncer that promoted it, without swapping them`;
-  if (record?.promoted === undefined)
+  if (record?.opening === undefined)
     return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. After a manual promotion, or if the old source was rebuilt, see "The old source cannot fail back" in docs/last-resorts.md`;
-  if (record.promoted.openMs === undefined)
+  if (record.opening.openMs === undefined)
     return `the promotion of ${newName} was interrupted: run \`etcd-syncer promote\` again to finish it`;
   if (!hasSameFilter({ old, promoted }, config, reverse))
     return `${newName} was replicated with another --prefix, --exclude-prefix or --dest-prefix: use the same values, or keys that it never received would be deleted`;
@@ -92,7 +92,7 @@ function hasSameFilter(clusters: Clusters, config: Config, reverse: Config): boo
 export function checkpointWarnings({ old, promoted }: Clusters): readonly string[] {
   const record = checkpointBetween(old, promoted);
   return [
-    record?.promoted?.areLeasesSettled === false &&
+    record?.opening?.areLeasesSettled === false &&
       'the promotion has not finished revoking unused leases: after a failback now, they expire only after --lease-ttl-floor',
     !isWholeCopy(record) &&
       'the standby was promoted with incomplete data: keys that it never received are deleted at the old source, and remain only in the saved snapshot',
@@ -140,7 +140,7 @@ export function reverseCheckpoint(
  * promotion keeps that history, so the order is right even if the hosts' clocks are not.
  */
 export function timeOf(checkpoint: Checkpoint | undefined): number {
-  return Math.max(checkpoint?.history ?? 0, checkpoint?.promoted?.atMs ?? 0);
+  return Math.max(checkpoint?.history ?? 0, checkpoint?.opening?.atMs ?? 0);
 }
 
 function nameOf({ clusterId }: { readonly clusterId: bigint }): string {

@@ -175,5 +175,5 @@ export function holdLeases(options: LeaseHoldOptions, state: ConfirmedState): Di
 }
 
 function isReplicating(checkpoint: Checkpoint | undefined): checkpoint is Checkpoint {
-  return checkpoint !== undefined && checkpoint.promoted === undefined;
+  return checkpoint !== undefined && checkpoint.opening === undefined;
 }

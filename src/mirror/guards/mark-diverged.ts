@@ -30,7 +30,7 @@ export async function markDiverged(
   const history = (await config.dataDir.history.read()) ?? 0;
   const mark = async (): Promise<void> => {
     const { checkpoint, version } = await readCheckpoint(client, key);
-    if (checkpoint === undefined || checkpoint.promoted !== undefined) return;
+    if (checkpoint === undefined || checkpoint.opening !== undefined) return;
     // Throws if another process has already recorded the divergence, or an operator has run
     // `resync`.
     validateHistory(checkpoint, { history });

@@ -27,7 +27,7 @@ export function isFailback(
   destination: ClusterCheckpoints,
 ): boolean {
   return destination.checkpoints.some(
-    ({ clusterId, promoted }) => clusterId === source.clusterId && promoted !== undefined,
+    ({ clusterId, opening }) => clusterId === source.clusterId && opening !== undefined,
   );
 }
 

@@ -494,7 +494,7 @@ export class Pipeline {
     try {
       await requireWritable(client, checkpointPrefix);
       const { checkpoint } = await readCheckpoint(client, key);
-      if (checkpoint?.promoted !== undefined) writer.refreshCheckpoint();
+      if (checkpoint?.opening !== undefined) writer.refreshCheckpoint();
     } catch {
       writer.refreshCheckpoint();
     }

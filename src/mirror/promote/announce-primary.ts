@@ -39,7 +39,7 @@ export async function announcePrimary(
   promotion: OpenedPromotion,
   signal: AbortSignal,
 ): Promise<readonly PromotionIssue[]> {
-  if (promotion.checkpoint.promoted?.isRehearsal) return [];
+  if (promotion.checkpoint.opening?.kind === 'rehearsing') return [];
   try {
     const record = await retry(() => orAborted(writeRecord(context, promotion), signal), {
       logger: context.logger,
@@ -60,7 +60,7 @@ export async function announcePrimary(
 async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<PrimaryRecord> {
   const { config } = context;
   const { client, checkpoint, facts, request, wasOpen } = promotion;
-  const { atMs } = required(checkpoint.promoted, 'the promotion record');
+  const { atMs } = required(checkpoint.opening, 'the promotion record');
   const [{ clusterId }, isUnsafe, highest] = await Promise.all([
     readHeader(client, utf8ToByteString(config.checkpointPrefix)),
     revisionWarnings(facts, request).length > 0 && hasKubernetesKeys(client, keyFilterOf(config)),

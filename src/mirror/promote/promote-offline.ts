@@ -1,16 +1,16 @@
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import { FINISH_REQUEST } from '../../server/promotion/queue.ts';
-import { discardRehearsal } from '../rehearsal/take-back.ts';
 import { refuseDuringRehearsal } from '../admission.ts';
+import { discardRehearsal } from '../rehearsal/take-back.ts';
 import type { IsAnswering, OpenOfflineSource } from '../source/source.ts';
 import { OfflinePipeline } from './offline-pipeline.ts';
 import type { MirrorPromotion } from './promotion.ts';
-import type { PromotedCheckpoint } from './promotion-record-store.ts';
 
 export interface OfflinePromotionTarget {
   readonly clusterId: bigint;
@@ -49,10 +49,10 @@ export async function promoteOffline(
   const until = AbortSignal.any([signal, replication.failed, promotion.cancelled]);
   try {
     const found = await promotion.findRecord(client, until);
-    const recorded = found?.promoted.isRehearsal ? undefined : found;
+    const recorded = found?.opening.kind === 'rehearsing' ? undefined : found;
     if (recorded === undefined && promotion.request === FINISH_REQUEST)
       throw new SyncerError('PROMOTE_CALLED_OFF', 'the promotion has been taken back');
-    if (found?.promoted.isRehearsal) {
+    if (found?.opening.kind === 'rehearsing') {
       const refusal = refuseDuringRehearsal(promotion.request);
       if (refusal !== undefined) throw refusal;
       if (!dryRun)
@@ -83,11 +83,11 @@ export async function promoteOffline(
  * old one, and a process that was started to replicate must not look healthy while it does nothing.
  */
 function reportAlreadyPromoted(
-  { index, promoted }: PromotedCheckpoint,
+  { index, opening }: OpenedCheckpoint,
   { isPromoteCommand, errors }: PromoteOfflineOptions,
 ): void {
-  if (isPromoteCommand || !promoted.areLeasesSettled) return;
-  const at = new Date(promoted.atMs).toISOString();
+  if (isPromoteCommand || !opening.areLeasesSettled) return;
+  const at = new Date(opening.atMs).toISOString();
   const text = `the destination was promoted at ${at}, at entry ${index}: nothing is being replicated`;
   errors.report(new SyncerError('DEST_PROMOTED', text));
 }

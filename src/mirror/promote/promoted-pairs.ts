@@ -39,7 +39,7 @@ export class PromotedPairs {
     for (const key of await listKeys(client, parent)) {
       if (!toByteString(key).endsWith(clusterId)) continue;
       const { kvs } = await client.range({ key });
-      const { keys, witness } = tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES)?.promoted ?? {};
+      const { keys, witness } = tryDecodeCheckpoint(kvs?.[0]?.value ?? EMPTY_BYTES)?.opening ?? {};
       if (keys === undefined) continue;
       pairs.push({ filter: new KeyFilter({ ...keys, checkpointPrefix, isRegistry }), witness });
     }

@@ -1,17 +1,15 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint, Promoted } from '../../checkpoint/types.ts';
+import type { OpenedCheckpoint, Opening, OpeningProgress } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { PromotionFacts, PromotionRequest } from '../../server/promotion/types.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from './revisions.ts';
 
-export type PromotedCheckpoint = Checkpoint & { readonly promoted: Promoted };
-
 /** The record with which a promotion ends replication. */
-export function newRecord(facts: PromotionFacts, request: PromotionRequest): Promoted {
+export function newRecord(facts: PromotionFacts, request: PromotionRequest): Opening {
   return {
-    ...(request.rehearsal && { isRehearsal: true }),
+    kind: request.rehearsal ? 'rehearsing' : 'promoted',
     atMs: Date.now(),
     // Unknown until the learner is removed, since the source may still receive writes.
     isComplete: false,
@@ -26,7 +24,7 @@ export function newRecord(facts: PromotionFacts, request: PromotionRequest): Pro
 
 /**
  * Reads the promotion record, and updates it by compare-and-swap. The record says that replication
- * has ended and how far the promotion has got. It is the `promoted` field of the checkpoint.
+ * has ended and how far the promotion has got. It is the `opening` field of the checkpoint.
  */
 export class PromotionRecordStore {
   readonly key: ByteString;
@@ -41,24 +39,24 @@ export class PromotionRecordStore {
    * Returns undefined if the destination was not promoted. Throws DEST_CHECKPOINT_FORMAT if the
    * checkpoint is unreadable.
    */
-  async find(): Promise<PromotedCheckpoint | undefined> {
+  async find(): Promise<OpenedCheckpoint | undefined> {
     const { checkpoint } = await readCheckpoint(this.#client, this.key);
-    return checkpoint?.promoted === undefined ? undefined : (checkpoint as PromotedCheckpoint);
+    return checkpoint?.opening === undefined ? undefined : (checkpoint as OpenedCheckpoint);
   }
 
   /**
    * Updates the record. Idempotent. Throws DEST_CHECKPOINT_LOST if there is no record, and
    * DEST_UNREACHABLE, which callers retry, after a concurrent update.
    */
-  async change(change: Partial<Promoted>): Promise<PromotedCheckpoint> {
+  async change(change: Partial<OpeningProgress>): Promise<OpenedCheckpoint> {
     const { checkpoint, version } = await readCheckpoint(this.#client, this.key);
-    if (checkpoint?.promoted === undefined) {
+    if (checkpoint?.opening === undefined) {
       throw new SyncerError(
         'DEST_CHECKPOINT_LOST',
         'the promotion record is missing from the destination',
       );
     }
-    const next = { ...checkpoint, promoted: { ...checkpoint.promoted, ...change } };
+    const next = { ...checkpoint, opening: { ...checkpoint.opening, ...change } };
     if (!(await replaceCheckpoints(this.#client, [{ key: this.key, version, checkpoint: next }]))) {
       throw new SyncerError('DEST_UNREACHABLE', 'the promotion record was changed concurrently');
     }

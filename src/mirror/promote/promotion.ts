@@ -1,7 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import { promotionOf } from '../../checkpoint/opening.ts';
+import type { Checkpoint, OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -24,11 +25,7 @@ import { announcePrimary } from './announce-primary.ts';
 import { retryHeldAuth } from './held-auth.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
-import {
-  newRecord,
-  type PromotedCheckpoint,
-  PromotionRecordStore,
-} from './promotion-record-store.ts';
+import { newRecord, PromotionRecordStore } from './promotion-record-store.ts';
 import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { PromotionReadiness } from './readiness.ts';
 import { keepLearner, startRetiring } from './retire-source.ts';
@@ -96,8 +93,8 @@ export class MirrorPromotion {
   #step: PromotionStep = 'asking the source';
   #stepStartedMs = 0;
   #progress: StepProgress | undefined;
-  /** The checkpoint, once it contains the promotion record (`promoted`). */
-  #promotedCheckpoint: Checkpoint | undefined;
+  /** The checkpoint, once it contains the promotion record (`opening`). */
+  #recorded: Checkpoint | undefined;
   /** Set once the promotion record is being written. Once committed, it cannot be undone. */
   #isRecording = false;
   /**
@@ -139,17 +136,17 @@ export class MirrorPromotion {
   get phase(): Phase | undefined {
     if (this.#step === 'refused' || this.request.dryRun) return undefined;
     if (this.request.rehearsal) return this.isFinished ? undefined : 'promoting';
-    return this.#promotedCheckpoint?.promoted?.openMs === undefined ? 'promoting' : 'promoted';
+    return this.#recorded?.opening?.openMs === undefined ? 'promoting' : 'promoted';
   }
 
   /** True once the promotion record exists, and replication has ended for good. */
   get isRecorded(): boolean {
-    return this.#promotedCheckpoint !== undefined;
+    return this.#recorded !== undefined;
   }
 
   /** True once clients may use the destination. */
   get isOpen(): boolean {
-    return this.#promotedCheckpoint?.promoted?.openMs !== undefined;
+    return this.#recorded?.opening?.openMs !== undefined;
   }
 
   /** True if the promotion is done, or was refused. */
@@ -163,12 +160,12 @@ export class MirrorPromotion {
     const { config } = this.#context;
     const { clusterId } = this.#options;
     const facts = this.#readiness.facts;
-    const promoted = this.#promotedCheckpoint?.promoted;
+    const opening = this.#recorded?.opening;
     const evaluated = this.#readiness.evaluate();
     // Blockers (the released field is `hindrances`) no longer matter once the promotion record
     // exists.
     const verdict =
-      promoted === undefined ? evaluated : { ...evaluated, ready: true, hindrances: [] };
+      opening === undefined ? evaluated : { ...evaluated, ready: true, hindrances: [] };
     const error = this.#error;
     return {
       step: this.#step,
@@ -189,8 +186,8 @@ export class MirrorPromotion {
       revision: facts.revision,
       highest_revision: highestRevision(facts),
       destination_revision: facts.destinationRevision,
-      promoted_at: promoted && new Date(promoted.atMs).toISOString(),
-      complete: this.isOpen ? promoted?.isComplete : undefined,
+      promoted_at: opening && new Date(opening.atMs).toISOString(),
+      complete: this.isOpen ? opening?.isComplete : undefined,
       promoted_before: this.isOpen ? this.#openedMs === undefined : undefined,
       seat: this.#retireText,
       seconds: this.#seconds,
@@ -235,10 +232,7 @@ export class MirrorPromotion {
    * Returns the checkpoint if it has a promotion record. Retries while the destination is
    * unreachable, except in a dry run, which throws DEST_UNREACHABLE.
    */
-  async findRecord(
-    client: EtcdClient,
-    signal: AbortSignal,
-  ): Promise<PromotedCheckpoint | undefined> {
+  async findRecord(client: EtcdClient, signal: AbortSignal): Promise<OpenedCheckpoint | undefined> {
     const store = this.#store(client);
     const find = () => store.find();
     return this.request.dryRun
@@ -274,9 +268,9 @@ export class MirrorPromotion {
     found: Checkpoint,
     signal: AbortSignal,
   ): Promise<void> {
-    this.#promotedCheckpoint = found;
+    this.#recorded = found;
     this.#readiness.record({
-      recordedHighestRevision: found.promoted?.highestRevision,
+      recordedHighestRevision: found.opening?.highestRevision,
       diverged: found.diverged,
       received: replication.received,
       committed: replication.committed,
@@ -284,7 +278,7 @@ export class MirrorPromotion {
       confirmed: found.index,
       revision: found.revision,
       // The original request decided this, and a later request cannot change it.
-      isRaised: found.promoted?.bumpTo !== undefined,
+      isRaised: found.opening?.bumpTo !== undefined,
       held: replication.destination.auth?.held ?? [],
     });
     await this.#readiness.readRevision(replication.destination.client, signal);
@@ -300,7 +294,7 @@ export class MirrorPromotion {
       );
     }
     if (this.isOpen) return await this.#announce(replication.destination.client, found, signal);
-    if (found.promoted?.bumpTo !== undefined) {
+    if (found.opening?.bumpTo !== undefined) {
       await this.#readiness.readPermissions(replication.destination.client, signal);
     }
     await this.#openToClients(replication, signal);
@@ -312,13 +306,13 @@ export class MirrorPromotion {
    */
   async settle(state: State, client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { config } = this.#context;
-    const promoted = this.#promotedCheckpoint?.promoted;
+    const promoted = promotionOf(this.#recorded);
     if (promoted?.openMs === undefined)
       throw new SyncerError('INTERNAL', 'the destination is not open to clients yet');
     if (!promoted.areLeasesSettled) {
       this.#enter('settling leases');
-      const scope = this.#leaseScope(this.#promotedCheckpoint);
-      this.#promotedCheckpoint = await settlePromoted({
+      const scope = this.#leaseScope(this.#recorded);
+      this.#recorded = await settlePromoted({
         client,
         promoted,
         store: this.#store(client),
@@ -441,13 +435,13 @@ export class MirrorPromotion {
     const revision = isStateCurrent ? confirmedReader.revision : checkpoint.revision;
     this.#readiness.record({ endedAt: position.index, confirmed: position.index, revision });
     const { facts } = this.#readiness;
-    const promoted = newRecord(facts, request);
-    const { highestRevision: highest, bumpTo } = promoted;
+    const opening = newRecord(facts, request);
+    const { highestRevision: highest, bumpTo } = opening;
     signal.throwIfAborted();
     this.#isRecording = true;
-    await writer.promote(position, revision, promoted);
+    await writer.promote(position, revision, opening);
     if (!request.rehearsal) replication.promoted();
-    this.#promotedCheckpoint = writer.checkpoint;
+    this.#recorded = writer.checkpoint;
     this.#readiness.record({ isRaised: bumpTo !== undefined, recordedHighestRevision: highest });
     this.#context.logger.warn(
       { ...position, revision, highest_revision: highest },
@@ -479,8 +473,8 @@ export class MirrorPromotion {
       replication,
       config,
       checkpointKey: store.key,
-      checkpoint: this.#promotedCheckpoint,
-      graceSeconds: this.#promotedCheckpoint?.promoted?.leaseGrace ?? 0,
+      checkpoint: this.#recorded,
+      graceSeconds: this.#recorded?.opening?.leaseGrace ?? 0,
       logger,
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       signal,
@@ -492,14 +486,14 @@ export class MirrorPromotion {
     await this.#readiness.readRevision(client, signal);
     this.#restoredLeases = leases.restored;
     this.#keepaliveDelays = leases.keepaliveDelays;
-    const scope = this.#leaseScope(this.#promotedCheckpoint);
+    const scope = this.#leaseScope(this.#recorded);
     const raised = raisedLeases(replication, scope);
     this.#readiness.record({ leasesRaised: raised.length });
     const ttl = config.leaseTtlFloor + WITNESS_RESERVE_SECONDS;
     const isComplete = lost === 0;
     // Each attempt records a new opening time. Clients cannot connect before one succeeds, so
     // counting TTLs from a failed attempt would revoke their leases too early.
-    const open = async (): Promise<PromotedCheckpoint> => {
+    const open = async (): Promise<OpenedCheckpoint> => {
       await leases.renewIfPausedTooLong();
       const witness = await grantWitness(client, ttl);
       const openedMs = performance.now();
@@ -513,8 +507,8 @@ export class MirrorPromotion {
       this.#openedMs = openedMs;
       return updated;
     };
-    this.#promotedCheckpoint = await this.#retry('open the destination to clients', open, signal);
-    await this.#announce(client, this.#promotedCheckpoint, signal);
+    this.#recorded = await this.#retry('open the destination to clients', open, signal);
+    await this.#announce(client, this.#recorded, signal);
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
     const next = rehearsal ? 'start the clients of the rehearsal' : 'switch clients to it now';
     const result = { seconds: this.#seconds, complete: isComplete };
@@ -535,7 +529,7 @@ export class MirrorPromotion {
     retired: () => Promise<RetireResult>,
     signal: AbortSignal,
   ): Promise<void> {
-    const bumpTo = this.#promotedCheckpoint?.promoted?.bumpTo;
+    const bumpTo = this.#recorded?.opening?.bumpTo;
     await leases.renewUnseen();
     if (bumpTo !== undefined) {
       this.#enter('raising the revision');
@@ -556,7 +550,7 @@ export class MirrorPromotion {
     // take long, and short leases would expire in the meantime.
     await retired();
     this.#enter('giving leases their own lifetimes');
-    const leaseLimit = this.#promotedCheckpoint?.promoted?.leaseLimit ?? this.request.leaseLimit;
+    const leaseLimit = this.#recorded?.opening?.leaseLimit ?? this.request.leaseLimit;
     await leases.restoreTtls(leaseLimit, this.#onProgress);
     this.#enter('ending our keepalives');
     await leases.stopKeepalives();

@@ -281,7 +281,7 @@ export class PromotionReadiness {
     const checkpoint = await retry('read the checkpoint', read, signal);
     this.record({
       ...assessCopy(checkpoint, this.#facts),
-      isInRehearsal: checkpoint.promoted?.isRehearsal === true,
+      isInRehearsal: checkpoint.opening?.kind === 'rehearsing',
       revision: Math.max(this.#facts.revision, checkpoint.revision),
     });
   }

@@ -1,8 +1,8 @@
 import type { Logger } from '../../base/logger.ts';
-import type { Promoted } from '../../checkpoint/types.ts';
+import type { OpenedCheckpoint, Promoted } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { revokeLease } from '../../etcd/client/leases.ts';
-import type { PromotedCheckpoint, PromotionRecordStore } from './promotion-record-store.ts';
+import type { PromotionRecordStore } from './promotion-record-store.ts';
 import { keepThroughGrace, type SettleOptions, settleLeases } from './settle-leases.ts';
 import { witnessGrantedAtMs } from './witness.ts';
 
@@ -39,7 +39,7 @@ interface SettlePromotedOptions
  * alive through the grace period, so that their owners have time to switch. Then marks the step as
  * done in the promotion record, and returns the checkpoint that contains it.
  */
-export async function settlePromoted(options: SettlePromotedOptions): Promise<PromotedCheckpoint> {
+export async function settlePromoted(options: SettlePromotedOptions): Promise<OpenedCheckpoint> {
   const { client, store, promoted, restored, retry, onProgress, logger, signal } = options;
   const { leaseGrace, witness } = promoted;
   const openMs = options.openedMs ?? (await recoverOpenTime(options));

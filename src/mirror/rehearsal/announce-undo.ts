@@ -1,30 +1,30 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { nextEpoch, type PrimaryRecord } from '../../clusters/primary/record.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import type { PromotedCheckpoint } from '../promote/promotion-record-store.ts';
 
 /** Returns the primary record that the standby gets when a real promotion is taken back. */
 export async function recordOfUndo(
   { config }: Context,
   standby: EtcdClient,
-  { clusterId, promoted }: PromotedCheckpoint,
+  { clusterId, opening }: OpenedCheckpoint,
 ): Promise<PrimaryRecord> {
   const header = await readHeader(standby, utf8ToByteString(config.checkpointPrefix));
   const roles = { primary: clusterId, standby: header.clusterId };
   const stored = await new PrimaryStore(standby, config.checkpointPrefix, roles).read();
-  const epoch = nextEpoch(Date.now(), stored?.epoch, promoted.atMs);
+  const epoch = nextEpoch(Date.now(), stored?.epoch, opening.atMs);
   return {
     ...roles,
     epoch,
     cause: 'undo',
     isOpen: true,
     isAtStandby: true,
-    promotedMs: promoted.atMs,
+    promotedMs: opening.atMs,
   };
 }
 

@@ -2,6 +2,7 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
+import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import {
   type ClusterCheckpoints,
   isActive,
@@ -14,7 +15,6 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
-import type { PromotedCheckpoint } from '../promote/promotion-record-store.ts';
 import type { Source } from '../source/source.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
 import { type AuthNames, readAuthNames } from './record.ts';
@@ -51,7 +51,8 @@ export async function planUndo(
   const checkpoint = await findOwn(context, client, destination);
   if (checkpoint === undefined) return undefined;
   const standby = { context, client, checkpoint, signal };
-  const { isRehearsal = false, atMs } = checkpoint.promoted;
+  const { kind, atMs } = checkpoint.opening;
+  const isRehearsal = kind === 'rehearsing';
   const blockers: string[] = [];
   const sourceNames = await proveSource(standby, source, destination.clusterId).catch(
     (error: unknown) => {
@@ -102,13 +103,13 @@ async function findOwn(
   { config }: Context,
   client: EtcdClient,
   { clusterId, checkpoints }: ClusterCheckpoints,
-): Promise<PromotedCheckpoint | undefined> {
+): Promise<OpenedCheckpoint | undefined> {
   const [sourceId, filter] = [await config.dataDir.clusterId(), filterHash(keyFilterOf(config))];
   const [own, another] = checkpoints.filter(
     each => (sourceId ?? each.clusterId) === each.clusterId && (each.filter ?? filter) === filter,
   );
   if (own !== undefined && another === undefined)
-    return own.promoted === undefined ? undefined : (own as PromotedCheckpoint);
+    return own.opening === undefined ? undefined : (own as OpenedCheckpoint);
   if (own === undefined) refuseReplacedDestination(client, clusterId);
   const text = `the destination has ${own ? 'several checkpoints' : 'no readable checkpoint'} for these options: pass the --config and --data-dir of \`run\`, and finish any \`promote --standby-only\``;
   throw new SyncerError('DEST_CHECKPOINT_LOST', text);
@@ -138,7 +139,7 @@ async function proveSource(
   const { checkpoints = [] } =
     (await unlessDenied(readClusterCheckpoints(client, config.checkpointPrefix))) ?? {};
   const back = checkpoints.find(each => each.clusterId === standbyId);
-  if (back && (isActive(back) || (back.promoted?.atMs ?? 0) > checkpoint.promoted.atMs))
+  if (back && (isActive(back) || (back.opening?.atMs ?? 0) > checkpoint.opening.atMs))
     throw new Error('a failback has made it the standby');
   return await unlessDenied(readAuthNames(client));
 }

@@ -54,10 +54,10 @@ export class RehearsalProbe {
     const sourceId = await dataDir.clusterId();
     const { checkpoints } = await readClusterCheckpoints(client, checkpointPrefix);
     const own = checkpoints.find(({ clusterId }) => clusterId === sourceId);
-    if (!own?.promoted?.isRehearsal) return undefined;
+    if (own?.opening?.kind !== 'rehearsing') return undefined;
     const key = checkpointKey(utf8ToByteString(checkpointPrefix), own.clusterId);
     const record = await readRehearsal(client, key);
-    const started_ms = own.promoted.atMs;
+    const started_ms = own.opening.atMs;
     return statusOf(record?.started_ms === started_ms ? record : { started_ms });
   }
 }

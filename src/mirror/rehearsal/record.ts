@@ -12,7 +12,7 @@ const FORMAT = 1;
 /** One character per byte. */
 const NAMES = z.array(z.string().transform(text => text as ByteString));
 
-const RECORD = z.object({
+export const REHEARSAL_RECORD = z.object({
   format: z.literal(FORMAT),
   /** The `atMs` of its promotion record. */
   started_ms: NATURAL,
@@ -22,7 +22,7 @@ const RECORD = z.object({
   auth: z.object({ users: NAMES, roles: NAMES }).optional(),
 });
 
-export type RehearsalRecord = Omit<z.infer<typeof RECORD>, 'format'>;
+export type RehearsalRecord = Omit<z.infer<typeof REHEARSAL_RECORD>, 'format'>;
 export type AuthNames = NonNullable<RehearsalRecord['auth']>;
 
 export function rehearsalKey(checkpointKey: ByteString): ByteString {
@@ -39,7 +39,7 @@ export async function readRehearsal(
   checkpointKey: ByteString,
 ): Promise<RehearsalRecord | undefined> {
   const { kvs } = await client.range({ key: fromByteString(rehearsalKey(checkpointKey)) });
-  return decodeJson(RECORD, kvs[0]?.value ?? EMPTY_BYTES);
+  return decodeJson(REHEARSAL_RECORD, kvs[0]?.value ?? EMPTY_BYTES);
 }
 
 /**
@@ -55,7 +55,7 @@ export async function recordRehearsal(
 ): Promise<void> {
   const key = fromByteString(rehearsalKey(store.key));
   const [checkpoint, auth] = await retry(() => Promise.all([store.find(), readAuthNames(client)]));
-  const started = { started_ms: required(checkpoint, 'a promotion record').promoted.atMs, auth };
+  const started = { started_ms: required(checkpoint, 'a promotion record').opening.atMs, auth };
   const write = (record: RehearsalRecord): Promise<unknown> =>
     retry(() => client.put({ key, value: encodeRehearsal(record) }));
   await write(started);

@@ -2,14 +2,11 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Checkpoint, OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
-import {
-  type PromotedCheckpoint,
-  PromotionRecordStore,
-} from '../promote/promotion-record-store.ts';
+import { PromotionRecordStore } from '../promote/promotion-record-store.ts';
 import { readRehearsal, statusOf } from './record.ts';
 import { discardRehearsal } from './take-back.ts';
 
@@ -81,7 +78,7 @@ export class RehearsalWait {
     let checkpoint = await this.#findRehearsal();
     if (checkpoint === undefined) return;
     await this.refresh();
-    const started_at = new Date(checkpoint.promoted.atMs).toISOString();
+    const started_at = new Date(checkpoint.opening.atMs).toISOString();
     if (this.status?.started_at !== started_at) this.status = { started_at };
     this.#isWaiting = true;
     onRehearsing();
@@ -96,10 +93,12 @@ export class RehearsalWait {
     }
   }
 
-  async #findRehearsal(): Promise<PromotedCheckpoint | undefined> {
+  async #findRehearsal(): Promise<OpenedCheckpoint | undefined> {
     const { client } = this.#options;
     const { checkpoint } = await this.#retry(() => readCheckpoint(client, this.#store.key));
-    return checkpoint?.promoted?.isRehearsal ? (checkpoint as PromotedCheckpoint) : undefined;
+    return checkpoint?.opening?.kind === 'rehearsing'
+      ? (checkpoint as OpenedCheckpoint)
+      : undefined;
   }
 
   #retry<T>(attempt: () => Promise<T>): Promise<T> {

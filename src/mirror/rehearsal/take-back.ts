@@ -3,7 +3,7 @@ import { resolve } from 'node:path';
 import { errorText } from '../../base/errors/errors.ts';
 import { type ByteString, prefixEnd, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Checkpoint, OpenedCheckpoint } from '../../checkpoint/types.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { guardOverwrite } from '../../clusters/overwrite/guard.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
@@ -17,7 +17,6 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
 import { reverseConfig } from '../failback/reverse-options.ts';
-import type { PromotedCheckpoint } from '../promote/promotion-record-store.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 import { copyToSource, recordOfUndo } from './announce-undo.ts';
@@ -37,13 +36,13 @@ const NO_NAMES: AuthNames = { users: [], roles: [] };
 export interface PromotedStandby {
   readonly context: Context;
   readonly client: EtcdClient;
-  readonly checkpoint: PromotedCheckpoint;
+  readonly checkpoint: OpenedCheckpoint;
   readonly signal: AbortSignal;
 }
 
 /** The checkpoint from which replication continues, once it has compared all keys with its state. */
 export function withoutPromotion(checkpoint: Checkpoint): Checkpoint {
-  const { promoted: _, audited: __, ...rest } = checkpoint;
+  const { opening: _, audited: __, ...rest } = checkpoint;
   return {
     ...rest,
     writer: UNDO_WRITER,
@@ -70,7 +69,7 @@ export async function saveOwnWrites(standby: PromotedStandby): Promise<SavedChan
   const { context, client, checkpoint, signal } = standby;
   const { dataDir, checkpointPrefix } = context.config;
   const { revision } = await readHeader(client, utf8ToByteString(checkpointPrefix));
-  const { openMs, openRevision = 0 } = checkpoint.promoted;
+  const { openMs, openRevision = 0 } = checkpoint.opening;
   await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
   const folder = resolve(dataDir.failbackFolder(new Date()));
   try {
@@ -93,7 +92,7 @@ export async function namesBeforeRehearsal(
   standby: PromotedStandby,
 ): Promise<AuthNames | undefined> {
   const record = await readRehearsal(standby.client, keyOf(standby));
-  return record?.started_ms === standby.checkpoint.promoted.atMs ? record.auth : undefined;
+  return record?.started_ms === standby.checkpoint.opening.atMs ? record.auth : undefined;
 }
 
 /**
@@ -140,7 +139,8 @@ export async function takeBack(standby: PromotedStandby, added: AuthNames): Prom
     // A later promotion must not finish this one's work on leases.
     const notes = `${key}/unbound/` as ByteString;
     writeDeleteOp(txn, notes, prefixEnd(notes) ?? notes);
-    const { atMs: started_ms, isRehearsal } = planned.promoted;
+    const { atMs: started_ms, kind } = planned.opening;
+    const isRehearsal = kind === 'rehearsing';
     if (isRehearsal) {
       const record = await readRehearsal(client, key);
       const failover_ms = record?.started_ms === started_ms ? record.failover_ms : undefined;
@@ -162,14 +162,14 @@ export async function takeBack(standby: PromotedStandby, added: AuthNames): Prom
 async function readIfPromoted(
   standby: PromotedStandby,
 ): Promise<{ checkpoint: Checkpoint; version: number } | undefined> {
-  const { atMs, isRehearsal = false } = standby.checkpoint.promoted;
+  const { atMs, kind } = standby.checkpoint.opening;
   const { checkpoint, version } = await readCheckpoint(standby.client, keyOf(standby));
-  const found = checkpoint?.promoted;
+  const found = checkpoint?.opening;
   if (checkpoint !== undefined && found === undefined) return undefined;
-  const isSame = found?.atMs === atMs && (found.isRehearsal ?? false) === isRehearsal;
-  const other = found?.isRehearsal ? 'other-rehearsal' : 'other-promotion';
+  const isSame = found?.atMs === atMs && found.kind === kind;
+  const other = found?.kind === 'rehearsing' ? 'other-rehearsal' : 'other-promotion';
   guardOverwrite(
-    { kind: 'undo', isRehearsal, mark: found && (isSame ? 'same' : other) },
+    { kind: 'undo', isRehearsal: kind === 'rehearsing', mark: found && (isSame ? 'same' : other) },
     'PROMOTE_UNDER_WAY',
   );
   return checkpoint && { checkpoint, version };

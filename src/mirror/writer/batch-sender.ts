@@ -90,7 +90,7 @@ export class BatchSender {
   /** Milliseconds until `refresh` is due if nothing else is sent. */
   get refreshInMs(): number {
     const { checkpoint, ageMs } = this.#options.commits;
-    const isReplicating = checkpoint !== undefined && checkpoint.promoted === undefined;
+    const isReplicating = checkpoint !== undefined && checkpoint.opening === undefined;
     if (!isReplicating) return Number.POSITIVE_INFINITY;
     return this.#isRefreshRequested ? 0 : Math.max(0, REFRESH_MS - ageMs);
   }

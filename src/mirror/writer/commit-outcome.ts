@@ -66,6 +66,6 @@ function isSame(found: Checkpoint | undefined, written: Checkpoint | undefined):
     found.index === written.index &&
     found.partsDone === written.partsDone &&
     found.seeding?.reached === written.seeding?.reached &&
-    found.promoted?.atMs === written.promoted?.atMs
+    found.opening?.atMs === written.opening?.atMs
   );
 }

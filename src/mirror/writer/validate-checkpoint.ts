@@ -135,10 +135,10 @@ export function checkpointRollbackError(found: Checkpoint | undefined, index: nu
  * Throws DEST_PROMOTED if the destination was promoted, since nothing may be replicated to it
  * afterwards. `details.isRehearsal` is set if that will end.
  */
-export function refusePromoted({ index, promoted }: Checkpoint): void {
-  if (promoted === undefined) return;
-  const since = new Date(promoted.atMs).toISOString();
-  if (promoted.isRehearsal) {
+export function refusePromoted({ index, opening }: Checkpoint): void {
+  if (opening === undefined) return;
+  const since = new Date(opening.atMs).toISOString();
+  if (opening.kind === 'rehearsing') {
     const text = `the destination has been in a rehearsal since ${since}: end it with \`etcd-syncer promote --undo\``;
     throw new SyncerError('DEST_PROMOTED', text, { isRehearsal: true });
   }
@@ -163,7 +163,7 @@ export function convertCheckpoint(
   kind: SourceKind = 'raft',
 ): Checkpoint | undefined {
   const { source: storedKind = 'raft' } = found ?? {};
-  if (found === undefined || storedKind === kind || found.promoted !== undefined) return found;
+  if (found === undefined || storedKind === kind || found.opening !== undefined) return found;
   const { source: _, known: __, isChangingAuth, ...rest } = found;
   if (storedKind === 'watch' && kind === 'raft') {
     return { ...rest, index: 0, term: 0, partsDone: 0, seeding: fullComparisonMark(undefined) };

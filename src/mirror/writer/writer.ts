@@ -1,7 +1,7 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
-import type { AuditMark, Checkpoint, Promoted } from '../../checkpoint/types.ts';
+import type { AuditMark, Checkpoint, Opening } from '../../checkpoint/types.ts';
 import { AuthRecheck } from './auth/auth-recheck.ts';
 import { servesOtherPairs } from './auth/other-pairs.ts';
 import { BatchScheduler } from './batch-scheduler.ts';
@@ -241,11 +241,11 @@ export class DestinationWriter {
    * Ends replication by writing a promoted checkpoint, once all submitted entries are confirmed. No
    * etcd-syncer can replicate to the destination afterwards.
    */
-  async promote(position: Position, revision: number, promoted: Promoted): Promise<void> {
+  async promote(position: Position, revision: number, opening: Opening): Promise<void> {
     const { clusterId, writerName } = this.#options;
     const checkpoint = { clusterId, ...position, revision, writer: writerName, partsDone: 0 };
     await this.#exclusively('at-end', () =>
-      this.#commits.commit({ ...checkpoint, promoted }, new Map()),
+      this.#commits.commit({ ...checkpoint, opening }, new Map()),
     );
   }
 
@@ -279,7 +279,7 @@ export class DestinationWriter {
     if (ttls.length === 0 && !leases.hasTooShort) return;
     const isIdle = await this.drain(Number.POSITIVE_INFINITY);
     const leftTooShort = leases.takeTooShort();
-    if (!isIdle || !this.consistent || this.checkpoint?.promoted !== undefined) return;
+    if (!isIdle || !this.consistent || this.checkpoint?.opening !== undefined) return;
     const short = ttls.filter(({ id, ttl }) => !leases.isLongEnough(leases.ttlOf(id, ttl), ttl));
     const ids = [...new Set([...leftTooShort, ...short.map(({ id }) => id)])];
     const request = { keys: [], leases: ids, users: [], roles: [] };
@@ -340,7 +340,7 @@ export class DestinationWriter {
   /** Schedules the recovery of a lease that the destination has lost, along with its keys. */
   onLeaseLost(id: bigint): void {
     // After a promotion, keys and leases belong to the destination's clients.
-    if (this.checkpoint?.promoted !== undefined) return;
+    if (this.checkpoint?.opening !== undefined) return;
     this.#lostLeases.add(id);
     this.#wake?.();
   }
@@ -507,7 +507,7 @@ export class DestinationWriter {
 
   async #repairNow(request: RepairRequest): Promise<RepairReport> {
     const { state } = this.#recovery;
-    if (this.checkpoint?.promoted !== undefined) {
+    if (this.checkpoint?.opening !== undefined) {
       throw new SyncerError(
         'REPAIR_NOT_NOW',
         'the destination was promoted, so its data is now authoritative',
@@ -548,7 +548,7 @@ export class DestinationWriter {
     // Clear first, because a lease may be lost again during its recovery.
     this.#lostLeases.clear();
     // Replication may have ended since the losses were reported.
-    if (this.checkpoint?.promoted !== undefined) return;
+    if (this.checkpoint?.opening !== undefined) return;
     this.#isRecovering = true;
     await this.#recovery.recover(lost);
     this.#isRecovering = false;
@@ -556,7 +556,7 @@ export class DestinationWriter {
 
   get #isAuthRecheckDue(): boolean {
     if (!this.#authRecheck.isDue || this.#recovery.state === undefined) return false;
-    return this.consistent && this.checkpoint?.promoted === undefined;
+    return this.consistent && this.checkpoint?.opening === undefined;
   }
 
   async #recheckAuth(): Promise<void> {

@@ -80,7 +80,7 @@ export async function findOrigin({ config }: Context, query: OriginQuery): Promi
   const checkpoint = checkpoints.find(({ clusterId }) => clusterId === sourceId);
   // A cluster does not reach etcd-syncer's terms by itself.
   if (checkpoint === undefined) return leadershipOf(term) > 1 ? 'promoted' : 'unknown';
-  if (checkpoint.promoted !== undefined) return 'promoted';
+  if (checkpoint.opening !== undefined) return 'promoted';
   if (source === undefined) return 'mirror';
 
   const prefix = utf8ToByteString(config.checkpointPrefix);

@@ -115,7 +115,7 @@ async function readSource({ config }: Context, client: EtcdClient): Promise<Sour
   const { revision, checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
   const upstream = [
     ...followedSources(view.members.map(({ name }) => name)).map(hex => BigInt(`0x${hex}`)),
-    ...checkpoints.filter(({ promoted }) => !promoted).map(({ clusterId }) => clusterId),
+    ...checkpoints.filter(({ opening }) => !opening).map(({ clusterId }) => clusterId),
   ];
   return { ...view, revision, upstream };
 }

@@ -68,7 +68,7 @@ async function checkDestination(
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
   const { checkpoint: stored, answeredBy } = await readCheckpoint(client, key);
   // Validate what the writer will claim: after any rehearsal, and converted from --source=watch.
-  const claimed = stored?.promoted?.isRehearsal ? withoutPromotion(stored) : stored;
+  const claimed = stored?.opening?.kind === 'rehearsing' ? withoutPromotion(stored) : stored;
   const checkpoint = convertCheckpoint(claimed, 'raft');
   const { confirmed = { index: 0, term: 0 }, checkpointIndex = 0 } = storage?.state ?? {};
   if (answeredBy === clusterId && source.client !== undefined)

@@ -1,5 +1,5 @@
 import { sourceCluster } from '../../clusters/cluster.ts';
-import { IndependentDriver } from '../../mirror/source/independent-driver.ts';
+import { IndependentDriver } from '../../mirror/independent/independent-driver.ts';
 import type { Source } from '../../mirror/source/source.ts';
 import { resolveAutoPrefixes } from './auto-prefixes.ts';
 import { openOfflineWatch } from './offline-source.ts';

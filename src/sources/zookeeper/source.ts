@@ -1,4 +1,4 @@
-import { IndependentDriver } from '../../mirror/source/independent-driver.ts';
+import { IndependentDriver } from '../../mirror/independent/independent-driver.ts';
 import type { Source } from '../../mirror/source/source.ts';
 import { checkWithEnsemble } from './check/ensemble-check.ts';
 import { openOfflineEnsemble } from './offline-source.ts';

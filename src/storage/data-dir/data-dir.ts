@@ -60,6 +60,7 @@ const NAMES = {
   settledReadings: 'settled-readings.json',
   sourceHeard: 'source-heard',
   sourceLevel: 'source-level',
+  mirrorRehearsal: 'mirror-rehearsal.json',
   lastCheck: 'last-check.json',
   strayPut: 'stray-put.json',
   promotedWrites: 'promoted-writes.json',
@@ -308,6 +309,11 @@ export class DataDir {
   /** An observation that only /status uses: see evidence-file.ts. */
   evidence(name: 'lastCheck' | 'strayPut' | 'promotedWrites'): string {
     return this.#pathOf(name);
+  }
+
+  /** With --mode=mirror: the rehearsal in progress. */
+  get mirrorRehearsal(): string {
+    return this.#pathOf('mirrorRehearsal');
   }
 
   /** The raft log: received entries and the hard state. */

@@ -22,6 +22,7 @@ const logger = createLogger({ level: 'error', format: 'json' });
 const retryBudget = new RetryBudget(logger, new AbortController().signal, 0);
 
 const promoted = {
+  kind: 'promoted' as const,
   atMs: 1,
   isComplete: true,
   highestRevision: 6_000,
@@ -120,7 +121,7 @@ describe('aligned pairs', () => {
   });
 
   test('fails immediately after a promotion', async () => {
-    const pairs = pairsOf(new Destination([[7, { revision: 4, promoted }]], 9), 60_000);
+    const pairs = pairsOf(new Destination([[7, { revision: 4, opening: promoted }]], 9), 60_000);
     const message = expect.stringMatching(/promoted.*--snapshot/);
     await expect(pairs.take()).rejects.toMatchObject({ code: 'CHECK_NO_PAIR', message });
   });
@@ -209,9 +210,9 @@ describe('pairs for a snapshot', () => {
     const index = 3_100;
     const marked: Writes = [
       ...writes,
-      [3_002, { revision: 6_000, index, promoted }],
-      [3_050, { revision: 6_000, index, promoted: { ...promoted, openMs: 2 } }],
-      [3_090, { revision: 6_000, index, promoted: { ...promoted, areLeasesSettled: true } }],
+      [3_002, { revision: 6_000, index, opening: promoted }],
+      [3_050, { revision: 6_000, index, opening: { ...promoted, openMs: 2 } }],
+      [3_090, { revision: 6_000, index, opening: { ...promoted, areLeasesSettled: true } }],
     ];
     for (const snapshot of [6_000, 9_999]) {
       const taken = await take(new Destination(marked, 4_000), snapshot);

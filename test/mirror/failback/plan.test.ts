@@ -19,9 +19,9 @@ function from(clusterId: bigint, more: Partial<Checkpoint> = {}): Checkpoint {
   return { clusterId, index: 9, term: 2, revision: 5, writer: 'w', partsDone: 0, ...more };
 }
 
-function promotedAt(atMs: number, more: Partial<Promoted> = {}): { promoted: Promoted } {
+function promotedAt(atMs: number, more: Partial<Promoted> = {}): { opening: Promoted } {
   const rest = { isComplete: true, highestRevision: 5, leaseGrace: 0, areLeasesSettled: true };
-  return { promoted: { atMs, openMs: atMs, bumpTo: undefined, ...rest, ...more } };
+  return { opening: { kind: 'promoted', atMs, openMs: atMs, bumpTo: undefined, ...rest, ...more } };
 }
 
 function clusters(atA: readonly Checkpoint[], atB: readonly Checkpoint[]) {

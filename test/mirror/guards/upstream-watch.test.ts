@@ -7,6 +7,7 @@ import { UpstreamWatch } from '../../../src/mirror/guards/upstream-watch.ts';
 
 const DESTINATION = 0xbn;
 const promoted = {
+  kind: 'promoted' as const,
   atMs: 1,
   isComplete: true,
   highestRevision: 1,
@@ -67,9 +68,9 @@ test('ignores promoted, overwritten and lookalike checkpoints, and reports the u
       ['sync/b', Buffer.from('ended')],
       ['sync/b/seat', Buffer.from('{}')],
       ['sync/c', checkpointOf(0xcn, { upstream: [0xdn] })],
-      ['sync/e', checkpointOf(0xen, { promoted })],
+      ['sync/e', checkpointOf(0xen, { opening: promoted })],
       ['web', Buffer.from('1')],
-      ['old/b', checkpointOf(DESTINATION, { promoted })],
+      ['old/b', checkpointOf(DESTINATION, { opening: promoted })],
     ]),
   );
   expect(watch.check()).toBeUndefined();

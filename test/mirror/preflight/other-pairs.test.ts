@@ -10,6 +10,7 @@ const SOURCE = 0xan;
 const DESTINATION = 0xbn;
 const config = { checkpointPrefix: 'sync/', destIsClone: false };
 const promoted = {
+  kind: 'promoted' as const,
   atMs: 1,
   isComplete: true,
   highestRevision: 1,
@@ -47,7 +48,7 @@ test.each([
     [checkpointOf(SOURCE), checkpointOf(0xcn)],
     { code: 'DEST_SHARED', state: 'warning', text: expect.stringContaining('cluster c') },
   ],
-  ['one that was promoted', [], [checkpointOf(0xcn, { promoted })], { state: 'ok' }],
+  ['one that was promoted', [], [checkpointOf(0xcn, { opening: promoted })], { state: 'ok' }],
   [
     'the reverse direction',
     [checkpointOf(DESTINATION)],
@@ -57,12 +58,12 @@ test.each([
   [
     'the reverse direction after a promotion',
     [checkpointOf(DESTINATION)],
-    [checkpointOf(SOURCE, { promoted })],
+    [checkpointOf(SOURCE, { opening: promoted })],
     { state: 'ok' },
   ],
   [
     'a reverse direction that was promoted',
-    [checkpointOf(DESTINATION, { promoted })],
+    [checkpointOf(DESTINATION, { opening: promoted })],
     [],
     { state: 'ok' },
   ],

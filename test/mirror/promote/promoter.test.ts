@@ -183,6 +183,7 @@ test('reports an earlier promotion at startup and to a repeated request', async 
   const promotion = promotions.beginOffline(new SyncerError('DEST_PROMOTED', 'marked'), 1n);
   if (promotion === undefined) throw new Error('the promotion did not start');
   const promoted = {
+    kind: 'promoted' as const,
     atMs: 0,
     isComplete: true,
     highestRevision: 9,
@@ -194,7 +195,7 @@ test('reports an earlier promotion at startup and to a repeated request', async 
   const found = { clusterId: 1n, index: 5, term: 1, revision: 9, writer: '', partsDone: 0 };
   const destination = Object.assign(new FakeDestination(), {
     version: 1,
-    checkpoint: encodeCheckpoint({ ...found, promoted }),
+    checkpoint: encodeCheckpoint({ ...found, opening: promoted }),
   });
   const client = destination as unknown as EtcdClient;
   const { signal } = new AbortController();

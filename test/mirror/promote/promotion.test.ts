@@ -74,6 +74,7 @@ test('only warns about a low revision if --bump-revision is given after clients 
     destination: { client },
   };
   const promoted = {
+    kind: 'promoted' as const,
     atMs: 1,
     isComplete: true,
     highestRevision: 100,
@@ -86,7 +87,7 @@ test('only warns about a low revision if --bump-revision is given after clients 
   const { signal } = new AbortController();
   await promotion.resume(
     replication as unknown as PromotionPipeline,
-    { ...found, promoted },
+    { ...found, opening: promoted },
     signal,
   );
   const warningText = promotion.status.warnings.map(({ text }) => text).join();
@@ -303,6 +304,7 @@ test('after a crash, renews leases before it raises the revision', async () => {
     destination: { client: { ...client, bulk: client }, leases, filter, writer: {} },
   };
   const promoted = {
+    kind: 'promoted' as const,
     atMs: 1,
     isComplete: false,
     highestRevision: 100,
@@ -315,7 +317,7 @@ test('after a crash, renews leases before it raises the revision', async () => {
   const { signal } = new AbortController();
   const resumed = promotionOf({}).resume(
     replication as unknown as PromotionPipeline,
-    { ...found, promoted },
+    { ...found, opening: promoted },
     signal,
   );
   await expect(resumed).rejects.toMatchObject({ code: 'DEST_PERMISSION' });
@@ -350,6 +352,7 @@ test('restores leases that expired during the downtime before it admits clients'
     },
   };
   const promoted = {
+    kind: 'promoted' as const,
     atMs: 1,
     isComplete: false,
     highestRevision: 100,
@@ -361,7 +364,7 @@ test('restores leases that expired during the downtime before it admits clients'
   const found = { clusterId: 1n, index: 9, term: 1, revision: 100, writer: '', partsDone: 0 };
   const resumed = promotionOf({}).resume(
     replication as unknown as PromotionPipeline,
-    { ...found, promoted },
+    { ...found, opening: promoted },
     new AbortController().signal,
   );
   await expect(resumed).rejects.toMatchObject({ code: 'DEST_PERMISSION' });
@@ -401,6 +404,7 @@ test('keeps leases alive while it waits for the source to remove the learner', a
     },
   };
   const promoted = {
+    kind: 'promoted' as const,
     atMs: 1,
     isComplete: false,
     highestRevision: 100,
@@ -414,7 +418,7 @@ test('keeps leases alive while it waits for the source to remove the learner', a
   const promotion = promotionOf({});
   const resumed = promotion.resume(
     replication as unknown as PromotionPipeline,
-    { ...found, promoted },
+    { ...found, opening: promoted },
     signal,
   );
   await expect(resumed).rejects.toThrow('enough');

@@ -11,6 +11,7 @@ const OWN_CHECKPOINT = {
   partsDone: 0,
 };
 const PROMOTED = {
+  kind: 'promoted' as const,
   atMs: 1,
   isComplete: true,
   highestRevision: 5,
@@ -63,7 +64,7 @@ describe('resync of a source with the same cluster ID', () => {
   });
 
   test('is refused after a promotion, even if forced', () => {
-    const promoted = facts([{ ...OWN_CHECKPOINT, promoted: PROMOTED }], { isForced: true });
+    const promoted = facts([{ ...OWN_CHECKPOINT, opening: PROMOTED }], { isForced: true });
     expect(() => planResync(promoted)).toThrow(code('DEST_PROMOTED'));
   });
 
@@ -103,7 +104,7 @@ describe('resync of a source with a new cluster ID', () => {
       'RESYNC_NOT_NEEDED',
       [{ ...former, successor: 3n }],
     ],
-    ['the destination was promoted', 'DEST_PROMOTED', [{ ...former, promoted: PROMOTED }]],
+    ['the destination was promoted', 'DEST_PROMOTED', [{ ...former, opening: PROMOTED }]],
     ['two checkpoints match', 'DEST_CHECKPOINT_FOREIGN', [former, { ...former, clusterId: 3n }]],
   ])('is refused when %s: %s', (_, name, found) => {
     expect(() => planResync(facts(found))).toThrow(code(name));

@@ -47,6 +47,7 @@ function at(index: number, writer: string): Checkpoint {
 }
 
 const PROMOTED = {
+  kind: 'promoted' as const,
   atMs: 1,
   isComplete: true,
   highestRevision: 1,
@@ -128,7 +129,7 @@ describe('guarded commits', () => {
         await commits.claim(LOCAL, async () => ({}));
         await commits.commit(at(1, 'w'), put('1'));
         destination.fates = fates;
-        await commits.commit({ ...at(1, 'w'), promoted: PROMOTED }, new Map());
+        await commits.commit({ ...at(1, 'w'), opening: PROMOTED }, new Map());
         await expect(commits.commit(at(2, 'w'), put('2'))).rejects.toMatchObject({
           code: 'DEST_PROMOTED',
         });

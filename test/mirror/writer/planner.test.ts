@@ -216,6 +216,7 @@ describe('filter', () => {
 });
 
 const PROMOTED = {
+  kind: 'promoted' as const,
   atMs: 1,
   isComplete: true,
   highestRevision: 5,
@@ -242,8 +243,8 @@ describe('checkpoint', () => {
     ['DEST_CHECKPOINT_OLDER', { ...found, index: 7 }],
     ['DEST_CHECKPOINT_FOREIGN', { ...found, term: 3 }],
     ['DEST_CHECKPOINT_FOREIGN', { ...found, clusterId: 2n }],
-    ['DEST_PROMOTED', { ...found, promoted: PROMOTED }],
-    ['DEST_PROMOTED', { ...found, index: 15, promoted: PROMOTED }],
+    ['DEST_PROMOTED', { ...found, opening: PROMOTED }],
+    ['DEST_PROMOTED', { ...found, index: 15, opening: PROMOTED }],
     ['SOURCE_HISTORY_DIVERGED', { ...found, diverged: 'entry 5 differs from ours' }],
     ['HISTORY_SUPERSEDED', { ...found, index: 0, history: 1_000 }],
     ['HISTORY_SUPERSEDED', { ...found, history: 1_000, diverged: 'once more' }],

@@ -157,6 +157,7 @@ test('runs concurrent requests one after the other', async () => {
   const writer = writerTo(new FakeDestination());
   await writer.open(LOCAL);
   const promoted = {
+    kind: 'promoted' as const,
     atMs: 1,
     isComplete: true,
     highestRevision: 1,
@@ -186,6 +187,7 @@ test('rejects requests after it has stopped', async () => {
   writer.stop();
   await writer.run();
   const promoted = {
+    kind: 'promoted' as const,
     atMs: 1,
     isComplete: true,
     highestRevision: 1,

@@ -38,7 +38,7 @@ export async function towardsStandby(context: Context): Promise<Config> {
     logger.warn({ endpoints }, 'a failback has made the cluster at --source-endpoints the standby');
     return reverseConfig(config);
   }
-  if (atDestination === undefined && atSource.some(({ checkpoint }) => checkpoint?.promoted))
+  if (atDestination === undefined && atSource.some(({ checkpoint }) => checkpoint?.opening))
     logger.warn({ endpoints }, 'the cluster at --source-endpoints has already been promoted');
   return config;
 }
@@ -55,7 +55,7 @@ export function isSourceTheStandby(atSource: Records, atDestination: Records | u
     if (checkpoint?.followsFailback !== true && checkpoint?.savedRevision === undefined)
       return false;
     if (atDestination === undefined) return awaitsPromotion(record);
-    const ended = atDestination.map(each => each.checkpoint).filter(each => each?.promoted);
+    const ended = atDestination.map(each => each.checkpoint).filter(each => each?.opening);
     return ended.some(each => (checkpoint.history ?? 0) > timeOf(each));
   });
 }

@@ -8,6 +8,7 @@ import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts'
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { retry } from '../../../base/util/retry.ts';
+import { promotionOf } from '../../../checkpoint/opening.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
@@ -84,7 +85,7 @@ export class StandbyOnlyPromotion {
   get status(): PromotionStatus | undefined {
     if (this.#stored === undefined) return undefined;
     const { clusterId, checkpoint, isRehearsal } = this.#stored;
-    const { promoted, learnerId, index = 0 } = checkpoint ?? {};
+    const { opening, learnerId, index = 0 } = checkpoint ?? {};
     const { facts } = this.#readiness;
     const error = this.#error;
     const { acceptIncomplete = false } = this.#options;
@@ -94,7 +95,7 @@ export class StandbyOnlyPromotion {
       this.#request,
     );
     const refusal = error &&
-      !promoted && {
+      !opening && {
         ready: false,
         hindrances: [{ code: error.code, text: error.message }],
         warnings: [],
@@ -121,8 +122,8 @@ export class StandbyOnlyPromotion {
       revision: facts.revision,
       highest_revision: highestRevision(facts),
       destination_revision: facts.destinationRevision,
-      promoted_at: promoted && new Date(promoted.atMs).toISOString(),
-      ...(this.#isOpen && { complete: promoted?.isComplete, promoted_before: this.#wasOpen }),
+      promoted_at: opening && new Date(opening.atMs).toISOString(),
+      ...(this.#isOpen && { complete: opening?.isComplete, promoted_before: this.#wasOpen }),
       seat:
         learnerId === undefined || this.#wasOpen || refusal
           ? undefined
@@ -243,7 +244,8 @@ export class StandbyOnlyPromotion {
     const { clusterId, checkpoint } = this.#record;
     const isRaised = shouldRaiseRevision(facts, this.#request);
     // An interrupted ordinary promotion knew more about the source, so its decisions stand.
-    const promoted = checkpoint?.promoted ?? {
+    const opening = promotionOf(checkpoint) ?? {
+      kind: 'promoted' as const,
       atMs: Date.now(),
       isComplete: false,
       highestRevision: highestRevision(facts),
@@ -253,7 +255,7 @@ export class StandbyOnlyPromotion {
       areLeasesSettled: false,
     };
     const position = checkpoint ?? { clusterId, index: 0, term: 0, revision: 0, partsDone: 0 };
-    const next = { ...position, writer: newWriterName(), promoted };
+    const next = { ...position, writer: newWriterName(), opening };
     signal.throwIfAborted();
     this.#isRecording = true;
     await this.#retry(
@@ -266,17 +268,17 @@ export class StandbyOnlyPromotion {
 
   async #openToClients({ client, leaseId }: PromotionLock, signal: AbortSignal): Promise<void> {
     const checkpoint = required(this.#record.checkpoint, 'the checkpoint');
-    const promoted = required(checkpoint.promoted, 'the promotion record');
+    const opening = required(promotionOf(checkpoint), 'the promotion record');
     using data = this.#data(client, signal);
     await data.restorer.recover();
     const leases = (await data.listLeases()).filter(id => id !== leaseId);
-    if (promoted.bumpTo !== undefined) {
+    if (opening.bumpTo !== undefined) {
       this.#enter('raising the revision');
       await data.renewLeases(leases);
       const revisions = await this.#revisions(data);
-      await revisions.raise(promoted.bumpTo);
+      await revisions.raise(opening.bumpTo);
       this.#enter('writing keys once more');
-      if (data.knowsKeys) await revisions.rewriteKeys(promoted.bumpTo);
+      if (data.knowsKeys) await revisions.rewriteKeys(opening.bumpTo);
     }
     this.#enter('ending our keepalives');
     await data.renewLeases(leases);
@@ -286,7 +288,7 @@ export class StandbyOnlyPromotion {
     // With the leases marked as settled, an instance that returns has nothing left to do.
     const open = {
       ...checkpoint,
-      promoted: { ...promoted, keys, openMs: Date.now(), areLeasesSettled: true },
+      opening: { ...opening, keys, openMs: Date.now(), areLeasesSettled: true },
     };
     await this.#retry(
       'open the destination to clients',
@@ -307,13 +309,7 @@ export class StandbyOnlyPromotion {
   }
 
   #observe(record: StoredRecord): void {
-    const {
-      source = 'raft',
-      index = 0,
-      revision = 0,
-      diverged,
-      promoted,
-    } = record.checkpoint ?? {};
+    const { source = 'raft', index = 0, revision = 0, diverged, opening } = record.checkpoint ?? {};
     this.#stored = record;
     this.#readiness.record({
       hasRevisions: hasRevisions(source),
@@ -322,9 +318,9 @@ export class StandbyOnlyPromotion {
       confirmed: index,
       revision,
       diverged,
-      endedAt: promoted && index,
-      recordedHighestRevision: promoted?.highestRevision,
-      isRaised: promoted?.bumpTo !== undefined,
+      endedAt: opening && index,
+      recordedHighestRevision: opening?.highestRevision,
+      isRaised: opening?.bumpTo !== undefined,
     });
   }
 
@@ -333,7 +329,7 @@ export class StandbyOnlyPromotion {
   }
 
   get #isRecorded(): boolean {
-    return this.#stored?.checkpoint?.promoted !== undefined;
+    return this.#stored?.checkpoint?.opening !== undefined;
   }
 
   /** False for an unfinished ordinary promotion, which an instance may still be carrying out. */
@@ -342,7 +338,7 @@ export class StandbyOnlyPromotion {
   }
 
   get #isOpen(): boolean {
-    return this.#record.checkpoint?.promoted?.openMs !== undefined;
+    return this.#record.checkpoint?.opening?.openMs !== undefined;
   }
 
   #data(client: EtcdClient, signal: AbortSignal): StandbyData {

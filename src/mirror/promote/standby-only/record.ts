@@ -13,14 +13,13 @@ import {
   STANDBY_ONLY_FORMAT_VERSION,
   tryDecodeCheckpoint,
 } from '../../../checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../../checkpoint/types.ts';
+import type { Checkpoint, OpenedCheckpoint } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
 import { keysUnder } from '../../../etcd/client/prefix.ts';
 import { Writer } from '../../../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../../../etcd/wire/txn-encode.ts';
 import { fullComparisonMark } from '../../writer/validate-checkpoint.ts';
-import type { PromotedCheckpoint } from '../promotion-record-store.ts';
 
 /*
  * The checkpoint key, as --standby-only reads and writes it. Until the destination opens to clients,
@@ -56,14 +55,14 @@ export async function readRecord(
   const value = found?.value ?? EMPTY_BYTES;
   const wrapped = decodeJson(WRAPPED, value);
   const checkpoint = tryDecodeCheckpoint(wrapped ? Buffer.from(wrapped.checkpoint) : value);
-  const isWrapped = wrapped !== undefined && checkpoint?.promoted !== undefined;
+  const isWrapped = wrapped !== undefined && checkpoint?.opening !== undefined;
   const stored = { clusterId, key, version: toNumber(found?.version), isWrapped };
-  if (!checkpoint?.promoted?.isRehearsal) return { ...stored, checkpoint };
+  if (checkpoint?.opening?.kind !== 'rehearsing') return { ...stored, checkpoint };
   // The clients of a rehearsal may have changed any key, so this is no whole copy.
   const seeding = fullComparisonMark(checkpoint);
   return {
     ...stored,
-    checkpoint: { ...checkpoint, promoted: undefined, seeding },
+    checkpoint: { ...checkpoint, opening: undefined, seeding },
     isRehearsal: true,
   };
 }
@@ -72,10 +71,10 @@ export async function readRecord(
 export async function replaceRecord(
   client: EtcdClient,
   { key, version }: StoredRecord,
-  next: PromotedCheckpoint,
+  next: OpenedCheckpoint,
 ): Promise<void> {
   const checkpoint = Buffer.from(encodeCheckpoint(next)).toString();
-  const isOpen = next.promoted.openMs !== undefined;
+  const isOpen = next.opening.openMs !== undefined;
   const value = isOpen
     ? checkpoint
     : JSON.stringify({ format: STANDBY_ONLY_FORMAT_VERSION, checkpoint });
@@ -118,5 +117,5 @@ export async function findOnlyRecord(
 
 function describe({ clusterId, checkpoint }: StoredRecord): string {
   const position = checkpoint ? `revision ${checkpoint.revision}` : 'unreadable';
-  return `--cluster-id=${clusterId.toString(16)} (${checkpoint?.promoted ? 'promoted' : position})`;
+  return `--cluster-id=${clusterId.toString(16)} (${checkpoint?.opening ? 'promoted' : position})`;
 }

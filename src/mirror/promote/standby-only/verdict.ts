@@ -26,7 +26,7 @@ export function evaluateStandby(
   request: PromotionRequest,
 ): PromotionVerdict {
   const common = evaluatePromotion(facts, request);
-  const isRecorded = standby.checkpoint?.promoted !== undefined;
+  const isRecorded = standby.checkpoint?.opening !== undefined;
   const hindrances = isRecorded ? [] : [...blockers(standby), ...common.hindrances];
   const warnings = [...common.warnings, ...unknowns(standby, facts)];
   return { ready: hindrances.length === 0, hindrances, warnings };
@@ -63,7 +63,7 @@ function* unknowns(
   yield {
     text: 'the source was not contacted, and may still be running: keep clients away from it',
   };
-  if (!isWholeCopy(checkpoint) && (acceptIncomplete || checkpoint?.promoted)) {
+  if (!isWholeCopy(checkpoint) && (acceptIncomplete || checkpoint?.opening)) {
     const text =
       'the copy is incomplete: any key may be missing or outdated, and clients that cache revisions must be restarted';
     yield { code: 'PROMOTE_INCONSISTENT', text };

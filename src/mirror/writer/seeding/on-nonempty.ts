@@ -144,8 +144,8 @@ async function seedingWithoutCheckpoint(
 async function refuseFormerCluster(client: EtcdClient, filter: KeyFilter): Promise<void> {
   const hash = filterHash(filter);
   const former = (await readCheckpoints(client, filter.checkpointPrefix)).find(
-    ({ checkpoint: { filter: otherHash, successor, promoted } }) =>
-      otherHash === hash && successor === undefined && promoted === undefined,
+    ({ checkpoint: { filter: otherHash, successor, opening } }) =>
+      otherHash === hash && successor === undefined && opening === undefined,
   );
   if (former === undefined) return;
   const id = former.checkpoint.clusterId.toString(16);

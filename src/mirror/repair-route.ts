@@ -1,9 +1,9 @@
-import { SyncerError } from '../../base/errors/errors.ts';
-import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
-import type { ByteString } from '../../base/model/bytes.ts';
-import type { Route } from '../../server/http/routes.ts';
-import type { Pipeline } from '../pipeline/pipeline.ts';
-import type { RepairReport, RepairRequest } from '../writer/repair.ts';
+import { SyncerError } from '../base/errors/errors.ts';
+import { RequestError, readJson, replyJson } from '../base/http/reply.ts';
+import type { ByteString } from '../base/model/bytes.ts';
+import type { Route } from '../server/http/routes.ts';
+import type { Pipeline } from './pipeline/pipeline.ts';
+import type { RepairReport, RepairRequest } from './writer/repair.ts';
 
 export const REPAIR_PATH = '/v1/repair';
 /** Maximum items per request. Replication pauses during a repair. */

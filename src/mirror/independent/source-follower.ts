@@ -9,12 +9,12 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { PassiveStatus } from '../../server/status/fields/ha-status.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../storage/state/state.ts';
+import type { Follower } from '../ha/follower.ts';
 import { replayEntry } from '../pipeline/replay-entry.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import type { BufferedSource } from '../source/buffered-source.ts';
 import type { SourceStream } from '../source/stream.ts';
 import { convertCheckpoint } from '../writer/validate-checkpoint.ts';
-import type { Follower } from './follower.ts';
 
 /** Interval for polling the destination's checkpoint. */
 const POLL_MS = 500;

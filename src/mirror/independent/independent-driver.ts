@@ -5,9 +5,9 @@ import type { RunContext } from '../../config/context.ts';
 import type { Route } from '../../server/http/routes.ts';
 import { runThenClose } from '../../storage/data-dir/storage.ts';
 import type { PassiveRole } from '../ha/contender.ts';
-import { SourceFollower } from '../ha/source-follower.ts';
-import { BufferedSource, type OpenConnection } from './buffered-source.ts';
-import type { ActivePeriod, HaElection, SourceDriver, SourceSession } from './driver.ts';
+import { BufferedSource, type OpenConnection } from '../source/buffered-source.ts';
+import type { ActivePeriod, HaElection, SourceDriver, SourceSession } from '../source/driver.ts';
+import { SourceFollower } from './source-follower.ts';
 
 /**
  * The interval at which these sources are polled for their position, or report it by themselves.
