@@ -14,6 +14,7 @@ import {
   LINE_FORMAT,
   TEXT_FORMAT,
 } from './atomic-file.ts';
+import { BALLAST_FILE, Ballast } from './ballast.ts';
 import { CLUSTER_IDS_FORMAT, type StoredClusterIds } from './cluster-ids.ts';
 import { IDENTITY_FORMAT, type Identity } from './identity.ts';
 import { ADDRESSES_FORMAT } from './known-addresses.ts';
@@ -146,6 +147,7 @@ export class DataDir {
   async lock(): Promise<DirectoryLock> {
     try {
       await mkdir(this.path, { recursive: true, mode: 0o700 });
+      await this.ballast.makeRoom();
       const lock = await lockDirectory(this.path);
       try {
         await this.#removeIncomplete();
@@ -178,6 +180,11 @@ export class DataDir {
   /** The options that `run` was last started with, as a configuration file without secrets. */
   get options(): AtomicFile<string> {
     return new AtomicFile(join(this.root.path, STORED_OPTIONS), TEXT_FORMAT);
+  }
+
+  /** The room that is kept for ending a rehearsal. */
+  get ballast(): Ballast {
+    return new Ballast(this.root.path);
   }
 
   /** With --mode=replica: an unfinished adoption. */
@@ -265,6 +272,7 @@ export class DataDir {
       ADOPTION_RECORD,
       KNOWN_ADDRESSES,
       MIRROR_DIRECTION,
+      BALLAST_FILE,
     ];
     const isState = (name: string): boolean =>
       this.ownsFile(name) ||

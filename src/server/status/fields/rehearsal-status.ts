@@ -12,6 +12,8 @@ export interface RehearsalStatus {
   readonly ended_at?: string | undefined;
   /** Replica mode: true while this instance has no snapshot of the source to fail over from. */
   readonly lacks_base?: boolean | undefined;
+  /** What the operator has to repair before `promote --undo` can work, with the remedy. */
+  readonly undo_blocker?: string | undefined;
 }
 
 const UNDO_STEPS = {

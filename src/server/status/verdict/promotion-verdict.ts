@@ -62,6 +62,14 @@ export function assessRehearsal(
       detail: `${text}.`,
       action: 'Wait for the download, or end the rehearsal with `etcd-syncer promote --undo`.',
     };
+  if (status.rehearsal?.undo_blocker !== undefined)
+    return {
+      kind: 'no undo',
+      state: 'bad',
+      text: `The rehearsal cannot be undone: ${status.rehearsal.undo_blocker}`,
+      detail: `${text}. ${capitalize(rehearsalProtection(configurationIn(status)))}.`,
+      action: 'Correct that, and confirm with `etcd-syncer promote --undo --dry-run`.',
+    };
   const state =
     failover_seconds === undefined
       ? 'Its failover was interrupted, so the standby is not ready for clients'
