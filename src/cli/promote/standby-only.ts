@@ -56,11 +56,8 @@ function createPromotion(
       '--standby-only needs --accept-loss, because the standby cannot tell which writes it lacks';
     throw new SyncerError('CONFIG_INVALID', text);
   }
-  if (context.config.mode === 'replica') {
-    if (flags.clusterId !== undefined)
-      throw new SyncerError('CONFIG_INVALID', '--cluster-id applies only to --mode=mirror');
-    return new ReplicaStandbyPromotion(context, request, flags.acceptIncomplete);
-  }
+  if (context.config.mode === 'replica')
+    return new ReplicaStandbyPromotion(context, request, flags);
 
   requireEndpoints('dest', context.config);
   if (request.keepWatches)

@@ -6,16 +6,9 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { isSameEnding } from '../core/ending.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
-import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import { readRecordedClusters, readRecordSummary, writeRecord } from '../records/leader-record.ts';
 import { storePromotionFacts } from '../records/promotion-facts.ts';
-import {
-  decodePromotionKey,
-  encodePromotionKey,
-  type PromotionKey,
-  promotionKeyOf,
-  type RehearsalKey,
-} from '../records/promotion-key.ts';
+import { decodePromotionKey, type PromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 
 /*
  * `promote --standby-only` has no data directory, so it leaves what a failback needs in a key of the
@@ -23,7 +16,7 @@ import {
  */
 
 /** Returns undefined if the cluster has no such key of its own, or it cannot be read. */
-export async function readPromotionKey(
+async function readPromotionKey(
   context: Context,
   options: ClientPortsOptions,
 ): Promise<PromotionKey | undefined> {
@@ -74,31 +67,6 @@ export async function importPromotionKey(
     ...stored,
   }));
   return true;
-}
-
-/** Turns a rehearsal's key into that of a real promotion. The key goes last, so that this is repeated. */
-export async function promoteRehearsalKey(
-  context: Context,
-  options: ClientPortsOptions,
-  record: RehearsalKey,
-  signal: AbortSignal,
-): Promise<void> {
-  using ports = new ClientPorts(context, options);
-  const key = promotionKeyOf(context.config);
-  const promotedAt = new Date(record.startedMs).toISOString();
-  const value = Buffer.from(encodePromotionKey({ ...record, kind: 'promotion', promotedAt }));
-  const roles = { primary: record.standby, standby: record.source };
-  const [epoch, isKubernetes] = await Promise.all([
-    nextStandbyEpoch(context, options, roles),
-    detectKubernetes(context, options, signal),
-  ]);
-  const primary = { ...roles, epoch, cause: 'promotion' } as const;
-  await tryEachPort((await ports.find()).flat(), async client => {
-    await client.txn(
-      encodePrimaryTxn(context.config.checkpointPrefix, primary, true, isKubernetes),
-    );
-    await client.put({ key, value });
-  });
 }
 
 /** Writes nothing unless the key exists. */

@@ -9,13 +9,13 @@ import type {
   PromotionStep,
 } from '../../server/promotion/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { sealRehearsal } from '../adoption/trace.ts';
 import {
   hasPromotionMark,
   type StandbyOnlyMark,
   standbyOnlyMarkIn,
 } from '../cluster/promotion-mark.ts';
 import { describeUnstarted } from '../cluster/standby-cluster.ts';
+import { hasUndoMark } from '../cluster/undo-mark.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { MAX_SKIPPED_REVISIONS, MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
 import { isStandbyLog } from '../core/terms.ts';
@@ -29,9 +29,10 @@ import type { RehearsalKey } from '../records/promotion-key.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
 import { Channel, hearLastTerms } from './channel.ts';
 import { InterimLeader } from './interim-leader.ts';
-import { isMajority, namesOf, sourceIn } from './members.ts';
+import { isMajority, namesOf, sourceIn, withPlannedMembers } from './members.ts';
+import { OwnData } from './own-data.ts';
 import { createSnapshotFolder, StandbyPreparation } from './prepare-standby.ts';
-import { promoteRehearsalKey, readPromotionKey } from './promotion-key.ts';
+import { confirmedSource, notStandby, served } from './refusals.ts';
 import { removeVirtualMembers, type Successor } from './remove-virtual.ts';
 import { findListener, hasLeader, type Survey, settle, surveyCluster } from './survey.ts';
 import { takeLead } from './take-lead.ts';
@@ -43,6 +44,14 @@ const IF_REVERSED =
   'If a switchover or failback has made the other cluster the standby, name that one with --standby-peers';
 const FINISHED_OTHER =
   'an earlier run did most of this promotion, and its warnings are not known here: if in doubt, restart all clients that cache revisions';
+const OWN_WRITES =
+  "the standby holds a rehearsal's writes, or those of a promotion that was being undone, and lacks the source's since then";
+
+interface StandbyOnlyOptions {
+  /** The source, if a rehearsal's test has erased every record of it. */
+  readonly clusterId?: bigint;
+  readonly acceptIncomplete?: boolean;
+}
 
 /**
  * `promote --standby-only` in replica mode. Its progress is in the standby's member list, so each
@@ -51,7 +60,7 @@ const FINISHED_OTHER =
 export class ReplicaStandbyPromotion {
   readonly #context: Context;
   readonly #request: PromotionRequest;
-  readonly #acceptsIncomplete: boolean;
+  readonly #options: StandbyOnlyOptions;
   readonly #revisionsToSkip: number;
   readonly #startedMs = performance.now();
   readonly #cancellation = new AbortController();
@@ -64,6 +73,10 @@ export class ReplicaStandbyPromotion {
   #mark: StandbyOnlyMark | undefined;
   #revision = 0;
   #hasPrepared = false;
+  #ownData: OwnData | undefined;
+  /** True once the standby is known to have had clients of its own. */
+  #hasOwnData = false;
+  #isReleasing = false;
   /** False once this process is known to have written an open primary record. */
   #mayBeClosed = true;
   #compaction: Promise<readonly string[]> | undefined;
@@ -72,8 +85,8 @@ export class ReplicaStandbyPromotion {
   #outcome: Partial<PromotionStatus> = {};
 
   /** Throws CONFIG_INVALID. */
-  constructor(context: Context, request: PromotionRequest, acceptsIncomplete = false) {
-    this.#acceptsIncomplete = acceptsIncomplete;
+  constructor(context: Context, request: PromotionRequest, options: StandbyOnlyOptions = {}) {
+    this.#options = options;
     this.#context = context;
     this.#request = request;
     this.#revisionsToSkip = request.bumpMargin || MAX_SKIPPED_REVISIONS;
@@ -112,7 +125,7 @@ export class ReplicaStandbyPromotion {
 
   /** Returns false from the point of no return. */
   cancel(): boolean {
-    if (this.#mark !== undefined) return false;
+    if (this.#hasBegun) return false;
     const text = 'the promotion was cancelled before it had changed the standby';
     this.#cancellation.abort(new SyncerError('PROMOTE_CALLED_OFF', text));
     return true;
@@ -134,7 +147,7 @@ export class ReplicaStandbyPromotion {
       const mayBeReversed = isDown && this.#survey === undefined;
       const hindrances = [{ code, text: mayBeReversed ? `${message}. ${IF_REVERSED}` : message }];
       this.#outcome = { ready: false, hindrances, error: { code, message } };
-      if (this.#mark === undefined) {
+      if (!this.#hasBegun) {
         this.#step = 'refused';
         this.#warnings.clear();
       } else this.#warnings.add('the promotion has begun: run the same command again to finish it');
@@ -153,19 +166,24 @@ export class ReplicaStandbyPromotion {
     this.#survey = survey;
     this.#source ||= sourceIn(listed);
     this.#mark = mark ?? this.#mark;
+    this.#ownData = new OwnData(this.#context, survey, clientPorts);
+    const isUndoing = hasUndoMark(listed.filter(({ id }) => remaining.some(v => v.id === id)));
 
+    this.#requireNamedSource();
+    if (isUndoing || this.#hasOwnData) return await this.#promoteOwnData(survey, signal);
     if (mark?.step === 'releasing') {
       if (!this.#hasPrepared) this.#warnings.add(FINISHED_OTHER);
       return await this.#release(survey, signal);
     }
-    if (remaining.length <= real.length)
-      return await this.#finishOther(survey, clientPorts, signal);
+    if (remaining.length <= real.length) return await this.#finishOther(survey, signal);
     this.#compaction ??= checkStandbyCompaction(this.#context, clientPorts, signal);
     await this.#requireUnserved(survey, mark, signal);
     this.#warnOfUnknowns(survey);
     if (this.#request.dryRun) await this.#checkSnapshotFolder();
     if (this.#request.dryRun) return await this.#inspect(survey, signal);
-    await this.#release(survey, signal, await this.#prepare(survey, clientPorts, signal));
+    const successor = await this.#prepare(survey, clientPorts, signal);
+    if (successor === undefined) await this.#finishRemovals(survey, signal);
+    else await this.#release(survey, signal, successor);
   }
 
   async #checkPrimaryRecord({ http, tls: peerTls }: PeerClient): Promise<void> {
@@ -201,7 +219,7 @@ export class ReplicaStandbyPromotion {
   async #requireStandbyLog(survey: Survey, signal: AbortSignal): Promise<void> {
     const terms = await hearLastTerms(survey, this.#context.logger, signal);
     if (!isMajority(terms.length, survey)) throw this.#ledElsewhere();
-    if (!isStandbyLog(Math.max(...terms))) throw notStandby();
+    if (!isStandbyLog(Math.max(...terms))) throw await this.#notStandby(survey);
   }
 
   async #prepare(
@@ -218,7 +236,7 @@ export class ReplicaStandbyPromotion {
     if (lead === 'led') throw this.#ledElsewhere();
     if (lead === 'own-log') {
       this.#awaitStableLists('a member has led the standby');
-      if (!hasPromotionMark(survey.listed)) throw notStandby();
+      if (!hasPromotionMark(survey.listed)) throw await this.#notStandby(survey);
       this.#warnings.add(FINISHED_OTHER);
       return undefined;
     }
@@ -242,55 +260,93 @@ export class ReplicaStandbyPromotion {
   }
 
   /** The real members are no longer outnumbered, so another process has done all but the removals. */
-  async #finishOther(
-    survey: Survey,
-    clientPorts: ClientPortsOptions,
-    signal: AbortSignal,
-  ): Promise<void> {
+  async #finishOther(survey: Survey, signal: AbortSignal): Promise<void> {
     const isFree = survey.remaining.length === 0;
-    const record = isFree ? await readPromotionKey(this.#context, clientPorts) : undefined;
-    if (record === undefined) this.#awaitStableLists('the members list too few virtual members');
-    if (record !== undefined) {
-      if (record.kind === 'rehearsal') await this.#promoteRehearsal(record, clientPorts, signal);
-      else if (this.#source === 0n)
-        this.#outcome = { promoted_before: true, promoted_at: record.promotedAt, complete: false };
-      this.#source = record.source;
-      this.#revision = record.commonRevision;
-    } else if (isFree && this.#source === 0n) {
-      const text = `${namesOf(survey.real)} have no virtual members: this cluster has been promoted already, or is not a standby in replica mode`;
-      throw new SyncerError('STANDBY_MEMBERS', text);
-    } else if (this.#mark === undefined) {
+    const key = isFree ? await this.#own.findKey() : undefined;
+    if (key !== undefined) {
+      if (key.kind === 'promotion' && this.#source === 0n)
+        this.#outcome = { promoted_before: true, promoted_at: key.promotedAt, complete: false };
+      this.#source = key.source;
+      this.#revision = key.commonRevision;
+      this.#requireNamedSource();
+      if (key.kind === 'rehearsal') return await this.#promoteOwnData(survey, signal);
+      return await this.#release(survey, signal);
+    }
+    this.#awaitStableLists('the members list too few virtual members');
+    if (isFree && this.#source === 0n) {
+      this.#source = confirmedSource(survey, this.#options);
+      return await this.#promoteOwnData(survey, signal);
+    }
+    if (this.#mark === undefined) {
       // Older releases may promote without a mark, but a partly adopted primary looks the same.
       if (!(isFree || hasPromotionMark(survey.listed))) {
-        if (await hasLeader(survey, signal)) throw notStandby();
+        if (await hasLeader(survey, signal)) throw await this.#notStandby(survey);
         await this.#requireStandbyLog(survey, signal);
       }
       this.#warnings.add(FINISHED_OTHER);
     }
-    await this.#release(survey, signal);
+    await this.#finishRemovals(survey, signal);
   }
 
-  async #promoteRehearsal(
-    record: RehearsalKey,
-    clientPorts: ClientPortsOptions,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const problem = "the standby holds a rehearsal's writes, and lacks the source's since it began";
-    if (!this.#acceptsIncomplete) {
-      const text = `${problem}: promote with etcd-syncer's data directory instead, or add --accept-incomplete`;
+  /** Finishes an instance's promotion. If that was to begin a rehearsal, no test has run yet. */
+  async #finishRemovals(survey: Survey, signal: AbortSignal): Promise<void> {
+    if (this.#request.dryRun) return;
+    await this.#release(survey, signal);
+    const key = await this.#own.findKey();
+    if (key?.kind === 'rehearsal') await this.#recordOwnData(key, signal);
+  }
+
+  /** Promotes a rehearsing standby, after rolling back the undo that has fenced it, if any. */
+  async #promoteOwnData(survey: Survey, signal: AbortSignal): Promise<void> {
+    const { real, remaining, responding } = survey;
+    if (remaining.length > real.length) await this.#requireUnserved(survey, undefined, signal);
+    if (!this.#options.acceptIncomplete) {
+      const text = `${OWN_WRITES}: promote with etcd-syncer's data directory instead, or add --accept-incomplete`;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);
     }
-    this.#warnings.add(`${problem}: restart all clients that cache the source's revisions`);
+    this.#hasOwnData = true;
+    this.#warnings.add(`${OWN_WRITES}: restart all clients that cache the source's revisions`);
+    const silent = real.filter(member => !responding.includes(member));
+    if (remaining.length > real.length && silent.length > 0)
+      this.#warnings.add(
+        `the undo may have sent a snapshot to ${namesOf(silent)}: replace that member instead of starting it`,
+      );
     if (this.#request.dryRun) return;
-    const { ports, responding } = required(this.#survey, 'the survey');
-    const member = required(responding[0], 'a responding member');
-    await sealRehearsal(ports, member, record.startedMs, record.virtualUrls.slice(0, 1)).catch(
-      (error: unknown) =>
-        this.#warnings.add(
-          `could not record the end of the rehearsal in the membership (${errorText(error)}): empty the data directory of each etcd-syncer instance before it starts again`,
-        ),
-    );
-    await promoteRehearsalKey(this.#context, clientPorts, record, signal);
+    signal.throwIfAborted();
+    this.#step = 'ending replication';
+    this.#isReleasing = true;
+    const virtual = remaining.length > 0 ? withPlannedMembers(survey) : survey.virtual;
+    await this.#release({ ...survey, virtual }, signal);
+    const key = await this.#own.findKey();
+    if (key?.kind !== 'promotion') await this.#recordOwnData(key, signal);
+  }
+
+  async #recordOwnData(key: RehearsalKey | undefined, signal: AbortSignal): Promise<void> {
+    this.#source = key?.source ?? this.#source;
+    this.#revision = key?.commonRevision ?? 0;
+    for (const text of await this.#own.promote(this.#source, key, signal)) this.#warnings.add(text);
+  }
+
+  /** An earlier release's undo leaves no mark, so the rehearsal's key has the last word. */
+  async #notStandby(survey: Survey): Promise<SyncerError> {
+    this.#hasOwnData = await this.#own.showsRehearsal();
+    return this.#hasOwnData ? new Setback('an undo has fenced the standby') : notStandby(survey);
+  }
+
+  #requireNamedSource(): void {
+    const { clusterId = this.#source } = this.#options;
+    if (this.#source === 0n || this.#source === clusterId) return;
+    const text = `the standby's source is cluster ${formatId(this.#source)}: leave out --cluster-id`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+
+  get #own(): OwnData {
+    return required(this.#ownData, 'the survey');
+  }
+
+  /** True from the point of no return. */
+  get #hasBegun(): boolean {
+    return this.#mark !== undefined || this.#isReleasing;
   }
 
   async #release(survey: Survey, signal: AbortSignal, successor?: Successor): Promise<void> {
@@ -341,15 +397,4 @@ export class ReplicaStandbyPromotion {
     const text = "the standby's members follow a leader";
     return performance.now() - this.#ledSinceMs < CONFIRM_MS ? new Setback(text) : served(text);
   }
-}
-
-function served(evidence: string): SyncerError {
-  const text = `${evidence}: run \`etcd-syncer promote --accept-loss\` on its host, or stop every instance first`;
-  return new SyncerError('PROMOTE_STANDBY_SERVED', text);
-}
-
-function notStandby(): SyncerError {
-  const text =
-    'this is not a standby, because its own members have led it last. If a switchover has left it without a leader, see `etcd-syncer release`; if a failback has, start etcd-syncer to finish that; if an adoption has, `etcd-syncer leave --release-standby` gives it back';
-  return new SyncerError('STANDBY_MEMBERS', text);
 }

@@ -19,7 +19,8 @@ import { listMembers, newMemberId } from '../../learner/membership/source-member
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { isOwn } from '../cluster/own-members.ts';
-import { isVirtual, virtualName } from '../cluster/standby-cluster.ts';
+import { isVirtual } from '../cluster/standby-cluster.ts';
+import { undoName } from '../cluster/undo-mark.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { type ClientPort, countWatchers } from '../peer/client-ports.ts';
@@ -199,6 +200,6 @@ function virtualMembers(config: Config, promotion: PromotionToUndo, count: numbe
     .map((each, i) => ({
       ...each,
       id: firstId + BigInt(i),
-      name: virtualName(promotion.source, i),
+      name: undoName(promotion.source, i),
     }));
 }

@@ -1,0 +1,144 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { required } from '../../base/util/required.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { findLastSeen, type KeyReader } from '../../etcd/client/last-seen.ts';
+import { EntryType } from '../../etcd/wire/types.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
+import { sealRehearsal } from '../adoption/trace.ts';
+import { clearNoSpace, putAsRoot, txnAsRoot } from '../core/skip-revisions.ts';
+import { readAtAnyMember } from '../peer/any-member.ts';
+import type { ClientPortsOptions } from '../peer/client-ports.ts';
+import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
+import {
+  encodePromotionKey,
+  type PromotionKey,
+  promotionKeyOf,
+  type RehearsalKey,
+  tryDecodePromotionKey,
+} from '../records/promotion-key.ts';
+import { Setback } from './attempts.ts';
+import type { Survey } from './survey.ts';
+
+const READ_TIMEOUT_MS = 5_000;
+const EMPTY_DATA_DIRS =
+  'empty the data directory of each etcd-syncer instance before it starts again';
+
+/**
+ * A standby that has had clients of its own: in a rehearsal, or before an undo that never got to seed
+ * it. Its revisions have been skipped already, so a promotion only has to be recorded.
+ */
+export class OwnData {
+  readonly #context: Context;
+  readonly #survey: Survey;
+  readonly #clientPorts: ClientPortsOptions;
+
+  constructor(context: Context, survey: Survey, clientPorts: ClientPortsOptions) {
+    this.#context = context;
+    this.#survey = survey;
+    this.#clientPorts = clientPorts;
+  }
+
+  /** Also finds a rehearsal's key that the test has deleted. Returns undefined if none can be read. */
+  findKey(): Promise<PromotionKey | undefined> {
+    return this.#tryRead(async client => {
+      const current = await this.#readKey(client);
+      if (current !== undefined) return current;
+      const last = await findLastSeen(client, this.#key, past => this.#readKey(past));
+      // A failback deletes a real promotion's key on purpose.
+      return last?.kind === 'rehearsal' ? last : undefined;
+    });
+  }
+
+  /** Needs no leader, unless the members require a login. */
+  async showsRehearsal(): Promise<boolean> {
+    const key = await this.#tryRead(client => {
+      client.requiresLeader = false;
+      return this.#readKey(client, true);
+    });
+    return key?.kind === 'rehearsal';
+  }
+
+  /**
+   * Records the promotion at a standby that has a leader, and returns warnings. Safe to repeat.
+   *
+   * @param rehearsal undefined if its key is lost or unreadable
+   */
+  async promote(
+    source: bigint,
+    rehearsal: RehearsalKey | undefined,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
+    const isSealed = rehearsal !== undefined && (await this.#seal(rehearsal));
+    const { commonRevision = 0, virtualUrls = [], startedMs = Date.now() } = rehearsal ?? {};
+    const promotedAt = new Date(startedMs).toISOString();
+    const standby = this.#survey.ports.clusterId;
+    await this.#write(
+      { kind: 'promotion', source, standby, promotedAt, commonRevision, virtualUrls },
+      signal,
+    );
+    const isStored = await this.#tryRead(
+      async client => (await this.#readKey(client))?.kind === 'promotion',
+    );
+    if (isStored === false) throw new Setback('the standby has not stored the promotion');
+    return isSealed ? [] : [`the membership does not record this promotion: ${EMPTY_DATA_DIRS}`];
+  }
+
+  async #seal({ startedMs, virtualUrls }: RehearsalKey): Promise<boolean> {
+    try {
+      await sealRehearsal(this.#survey.ports, this.#member, startedMs, virtualUrls.slice(0, 1));
+      return true;
+    } catch (error) {
+      this.#context.logger.warn({ reason: errorText(error) }, 'could not seal the rehearsal');
+      return false;
+    }
+  }
+
+  /** Proposes raft entries, which neither a changed login nor a full quota can reject. */
+  async #write(key: PromotionKey, signal: AbortSignal): Promise<void> {
+    const { ports, real } = this.#survey;
+    const roles = { primary: key.standby, standby: key.source };
+    const [epoch, isKubernetes] = await Promise.all([
+      nextStandbyEpoch(this.#context, this.#clientPorts, roles),
+      detectKubernetes(this.#context, this.#clientPorts, signal),
+    ]);
+    const record = { ...roles, epoch, cause: 'promotion' } as const;
+    const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, true, isKubernetes);
+    const nextId = (): bigint => requestId(0n);
+    const entries = [
+      ...clearNoSpace({ sourceMembers: real.map(({ id }) => id), requestId: nextId }),
+      txnAsRoot(txn, nextId()),
+      putAsRoot(this.#key, encodePromotionKey(key), nextId()),
+    ].map(data => ({ type: EntryType.Normal, term: 0, index: 0, data }));
+    await ports.propose(this.#member, entries);
+    // The first read may overtake the commit.
+    await ports.awaitApplied(this.#member);
+    await ports.awaitApplied(this.#member);
+  }
+
+  async #readKey(client: KeyReader, serializable = false): Promise<PromotionKey | undefined> {
+    const { kvs } = await client.range({ key: this.#key, serializable });
+    const key = tryDecodePromotionKey(kvs[0]?.value ?? EMPTY_BYTES);
+    return key?.standby === this.#survey.ports.clusterId ? key : undefined;
+  }
+
+  async #tryRead<T>(read: (client: EtcdClient) => Promise<T>): Promise<T | undefined> {
+    const deadline = AbortSignal.timeout(READ_TIMEOUT_MS);
+    try {
+      return await readAtAnyMember(this.#context, this.#clientPorts, read, deadline);
+    } catch (error) {
+      const text = `could not read ${this.#key} at the standby`;
+      this.#context.logger.warn({ reason: errorText(error) }, text);
+      return undefined;
+    }
+  }
+
+  get #key(): Buffer {
+    return promotionKeyOf(this.#context.config);
+  }
+
+  get #member(): Survey['responding'][number] {
+    return required(this.#survey.responding[0], 'a responding member');
+  }
+}

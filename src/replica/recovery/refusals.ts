@@ -1,0 +1,30 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { isOwnLearner } from '../cluster/standby-cluster.ts';
+import { namesOf } from './members.ts';
+import type { Survey } from './survey.ts';
+
+/* What keeps `promote --standby-only` from promoting a cluster. */
+
+export function served(evidence: string): SyncerError {
+  const text = `${evidence}: run \`etcd-syncer promote --accept-loss\` on its host, or stop every instance first`;
+  return new SyncerError('PROMOTE_STANDBY_SERVED', text);
+}
+
+export function notStandby({ responding }: Survey): SyncerError {
+  const peers = responding.flatMap(({ peerUrls }) => peerUrls).join();
+  const text = `this is not a standby, because its own members have led it last: an unfinished operation has added its virtual members. Start etcd-syncer to finish that. If etcd-syncer is lost, \`etcd-syncer release --source-peers=${peers}\` makes this cluster writable with its own data`;
+  return new SyncerError('STANDBY_MEMBERS', text);
+}
+
+/** Returns the source that the operator has named for a cluster that shows no sign of having had one. */
+export function confirmedSource(
+  { real, listed, ports }: Survey,
+  { clusterId }: { readonly clusterId?: bigint },
+): bigint {
+  const isSource = clusterId === ports.clusterId || listed.some(isOwnLearner);
+  if (clusterId && !isSource) return clusterId;
+  const finding = `${namesOf(real)} have no virtual members: this cluster has been promoted already, or is not a standby in replica mode`;
+  const advice =
+    "If a rehearsal's test has changed its logins, pass --dest-user. If it has erased etcd-syncer's keys, pass the source's --cluster-id and --accept-incomplete";
+  throw new SyncerError('STANDBY_MEMBERS', isSource ? finding : `${finding}. ${advice}`);
+}
