@@ -21,6 +21,7 @@ import { LeaderProbe } from './membership/leader-probe.ts';
 import { openStandbyClient } from './membership/standby-client.ts';
 import { withStoredDirection } from './records/direction.ts';
 import { readKnownPromotion } from './records/known-promotion.ts';
+import { baseRoute } from './rehearsal/base-route.ts';
 import { undoRoutes } from './rehearsal/routes.ts';
 import type { ReplicaSession } from './session/session.ts';
 import { exportCounters } from './session/status.ts';
@@ -68,6 +69,7 @@ export class ReplicaMode implements Mode {
         : [
             sync.route,
             feedRoute(id => controller.feedOf(id)),
+            baseRoute(id => controller.direction?.protection?.baseOf(id)),
             enrolmentRoute(request => controller.enrol(request)),
           ]),
     ];

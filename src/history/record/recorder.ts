@@ -6,10 +6,17 @@ import { backoffMs } from '../../base/util/backoff.ts';
 import { freeBytes } from '../../base/util/files.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { formatBytes } from '../../base/util/units.ts';
-import { folderBytes, listTimelines, pathOf, type TimelineFolder } from '../store/layout.ts';
+import {
+  type BaseFile,
+  folderBytes,
+  listTimelines,
+  pathOf,
+  type TimelineFolder,
+} from '../store/layout.ts';
 import {
   filesUpTo,
   firstIndexOf,
+  isBaseDue,
   type Limits,
   nextRemoval,
   type Removal,
@@ -95,6 +102,18 @@ export class HistoryRecorder {
     const tap = new LogTap(this.#options.root, source, this.#fail, () => this.#switchover);
     this.#taps = [...this.#taps.filter(({ isClosed }) => !isClosed), tap];
     tap.start();
+  }
+
+  /** Returns the newest base that an open log continues, and whether a newer one is on its way. */
+  async latestBaseOf(
+    log: RecordedLog['log'],
+  ): Promise<{ readonly base: BaseFile | undefined; readonly isNextDue: boolean } | undefined> {
+    const tap = this.#taps.find(({ source }) => source.log === log);
+    await tap?.idle();
+    const current = (await listTimelines(this.#options.root)).find(({ dir }) => dir === tap?.dir);
+    if (current === undefined) return undefined;
+    const isDue = this.#bases.isBusy || isBaseDue(current, Date.now(), this.#options);
+    return { base: current.bases.at(-1), isNextDue: isDue && this.#mayRetry };
   }
 
   /** Call this before the new source's log begins, so that its timeline continues the old one's. */

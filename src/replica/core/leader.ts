@@ -179,6 +179,11 @@ export class Leader {
     return this.#logMap?.sourceAt(index) ?? 0;
   }
 
+  /** Returns the source index whose data a member has at this position, if that is certain. */
+  sourceOf(position: Position): number | undefined {
+    return this.hasEndedReplication ? undefined : this.#logMap?.sourceOf(position);
+  }
+
   get members(): readonly MemberView[] {
     return this.#followers.all;
   }

@@ -200,6 +200,11 @@ export class LogMap {
     return span.source + Math.max(0, index - span.first - span.own.length + 1);
   }
 
+  /** Like `sourceAt`, but returns undefined unless this log has that very entry. */
+  sourceOf({ index, term }: Position): number | undefined {
+    return this.termAt(index) === term ? this.sourceAt(index) : undefined;
+  }
+
   /**
    * Returns the highest index up to `index` whose term is at most `term`; undefined if it is before
    * the base.

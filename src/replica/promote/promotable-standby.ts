@@ -27,6 +27,7 @@ import { ClientPorts, hasCorruptAlarm } from '../peer/client-ports.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
 import { type PromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
+import { saveFirstBase } from '../rehearsal/standby-base.ts';
 import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import { CLIENT_WRITES, type DirectWrite, isClientWrite } from '../session/direct-writes.ts';
 import type { TransferOptions } from '../session/leader-steps.ts';
@@ -172,6 +173,10 @@ export class PromotableStandby implements Promotable {
     return [...readiness.problems, { code: 'STANDBY_NOT_APPLYING', text, isBlocker: false }];
   }
 
+  async checkReady(signal: AbortSignal): Promise<readonly Problem[]> {
+    return await this.#session.readiness.recheck('majority', signal);
+  }
+
   async proveReady(signal: AbortSignal): Promise<readonly Problem[]> {
     return await this.#session.readiness.prove('majority', signal);
   }
@@ -203,8 +208,8 @@ export class PromotableStandby implements Promotable {
     const warnings = await checkRehearsal(this.#context, this.#session);
     if (isDryRun) return warnings;
     this.#session.node.keepsBase = true;
-    await orAborted(this.#session.seeder.save(), signal);
-    return [];
+    const running = AbortSignal.any([signal, this.#session.ended]);
+    return await orAborted(saveFirstBase(this.#context, this.#session, running), running);
   }
 
   requireNoForwarding(): void {

@@ -67,8 +67,8 @@ export interface Promotable {
   /** Stores what a later failback needs, as far as it is known already. Never rejects. */
   prepareFailback(): Promise<void>;
   /**
-   * Checks that a rehearsal could be undone, and saves its base. A dry run saves nothing, and returns
-   * warnings. Rejects with the blocker.
+   * Checks that a rehearsal could be undone, and saves its base unless this is a dry run. Returns
+   * warnings, or rejects with the blocker.
    */
   prepareRehearsal(isDryRun: boolean, signal: AbortSignal): Promise<readonly string[]>;
   /** Throws PROMOTE_SOURCE_WRITTEN if clients write through the standby. */
@@ -80,6 +80,8 @@ export interface Promotable {
   writesAfter(index: number): Promise<number | undefined>;
   lastDirectWrite(): Promise<DirectWrite | undefined>;
   clientStreams(): Promise<ClientStreams>;
+  /** See `Readiness.recheck`. */
+  checkReady(signal: AbortSignal): Promise<readonly Problem[]>;
   /** See `Readiness.prove`. */
   proveReady(signal: AbortSignal): Promise<readonly Problem[]>;
   sourceRevision(): Promise<number>;

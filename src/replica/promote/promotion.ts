@@ -12,7 +12,7 @@ import type {
   PromotionStep,
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
-import { describeProblem, describeProblems } from '../core/readiness.ts';
+import { describeProblem, describeProblems, type Problem } from '../core/readiness.ts';
 import type { LostRevisions } from '../core/skip-revisions.ts';
 import {
   FAILOVER_BLOCKERS,
@@ -270,7 +270,8 @@ export class ReplicaPromotion implements Promotion {
     try {
       await askSource();
       this.#step = 'checking';
-      await this.#requireReady(signal);
+      // A comparison of hashes would pause the writes of a source member.
+      this.#requireReady(await standby.checkReady(signal));
       this.#extraWarnings.push(...(await standby.prepareRehearsal(dryRun, signal)));
       // A real failover needs no base, so its download does not count.
       this.#startedMs = performance.now();
@@ -407,7 +408,7 @@ export class ReplicaPromotion implements Promotion {
     const quietUpTo = standby.committed;
     await this.#requireNoWritesAfter(first);
     await this.#requireSourceUnused();
-    if (!acceptLoss) await this.#requireReady(signal);
+    if (!acceptLoss) this.#requireReady(await standby.proveReady(signal));
     // From here on, writes from the standby's clients are held.
     if (!dryRun) standby.holdWrites();
     const second = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
@@ -460,8 +461,8 @@ export class ReplicaPromotion implements Promotion {
   }
 
   /** Throws PROMOTE_INCONSISTENT unless the standby has the source's data, and can serve it. */
-  async #requireReady(signal: AbortSignal): Promise<void> {
-    const { blockers } = describeProblems(await this.#options.standby.proveReady(signal));
+  #requireReady(problems: readonly Problem[]): void {
+    const { blockers } = describeProblems(problems);
     if (blockers.length > 0)
       throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', blockers.join('; ')));
   }

@@ -151,6 +151,12 @@ export class Readiness {
     return this.#withDifference(assessMembers(await orAborted(this.#inspect(), signal), needed));
   }
 
+  /** Like `check`, but relies on no earlier answer of a member. */
+  async recheck(needed: Needed, signal: AbortSignal): Promise<readonly Problem[]> {
+    for (const inspector of this.#inspectors) inspector.expire();
+    return [...(await this.check(needed, signal)), ...this.#parts.requestProblems()];
+  }
+
   /** Also compares hashes, for which one member of the source and all of the standby read every key. */
   async prove(needed: Needed, signal: AbortSignal): Promise<readonly Problem[]> {
     for (const inspector of this.#inspectors) inspector.expire();

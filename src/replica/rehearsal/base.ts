@@ -1,5 +1,7 @@
 import { rm } from 'node:fs/promises';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { join } from 'node:path';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
@@ -10,7 +12,9 @@ import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { stageSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
+import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import { pressureOn } from '../core/retention.ts';
+import type { BaseSupplier } from './base-suppliers.ts';
 
 const CHECK_MS = 250;
 const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
@@ -18,10 +22,15 @@ const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 const RECENT_BYTES = 128 * 1024 * 1024;
 /** A new base is worth a download only if it frees this share of the log's limit. */
 const MIN_FREED_SHARE = 1 / 8;
+/** How long to wait for a supplier while there is no base, or the log is full. */
+const SUPPLIER_TIMEOUT_MS = 60_000;
+const SUPPLIER_POLL_MS = 1_000;
 
 interface BaseOptions {
   readonly source: SourceAccess;
   readonly storage: Storage;
+  /** In order of preference. The source is asked only if none of them has a base. */
+  readonly suppliers: readonly BaseSupplier[];
   /** True while the log follows the source. Only then is the source known to have the same history. */
   readonly isFollowing: () => boolean;
   readonly signal: AbortSignal;
@@ -56,10 +65,12 @@ export class Base {
   async keep(): Promise<void> {
     const { isFollowing, signal } = this.#options;
     for (let failures = 0; ; await pause(CHECK_MS, signal)) {
+      // Trimming alone may make room, but only does so once room is short.
+      const wasDue = this.#isDue;
       await this.#trim();
-      if (!(this.#isDue && isFollowing())) continue;
+      if (!(wasDue && this.#isDue && isFollowing())) continue;
       try {
-        await this.#renew();
+        if (!(await this.#renewLocally())) await this.#download();
         failures = 0;
         if (this.index === undefined) return;
       } catch (error) {
@@ -94,28 +105,78 @@ export class Base {
     await log.trim(Math.min(index, log.hardState.commit), this.#hasRoom ? RECENT_BYTES : 0);
   }
 
-  /** The old base stays until the log has reached the new one. */
-  async #renew(): Promise<void> {
-    const { source, storage, isFollowing, signal } = this.#options;
-    const { log, snapshots } = storage;
-    const { dir } = snapshots;
+  /** Returns false if no supplier has a newer base, or gets one in time. */
+  async #renewLocally(): Promise<boolean> {
+    const { suppliers, signal } = this.#options;
+    for (let safeMs = performance.now(); ; await pause(SUPPLIER_POLL_MS, signal)) {
+      let isExpected = false;
+      for (const supplier of suppliers) {
+        const outcome = await this.#takeFrom(supplier);
+        if (outcome === 'taken') return true;
+        isExpected ||= outcome === 'soon';
+      }
+      await this.#trim();
+      if (this.index !== undefined && !this.isLogFull) safeMs = performance.now();
+      if (!isExpected || performance.now() - safeMs >= SUPPLIER_TIMEOUT_MS) return false;
+    }
+  }
+
+  async #takeFrom(supplier: BaseSupplier): Promise<'taken' | 'soon' | 'none'> {
+    const { storage, signal } = this.#options;
+    const file = join(storage.snapshots.dir, `${RECEIVING_PREFIX}base.db`);
+    const minIndex = Math.max((this.index ?? 0) + 1, storage.log.base.index);
+    try {
+      const position = await supplier(file, minIndex);
+      if (typeof position === 'string') return position;
+      await this.#replaceWith(file, minIndex, position);
+      return 'taken';
+    } catch (error) {
+      signal.throwIfAborted();
+      this.#context.logger.warn({ reason: errorText(error) }, 'could not use a local snapshot');
+      return 'none';
+    } finally {
+      await rm(file, { force: true });
+    }
+  }
+
+  async #download(): Promise<void> {
+    const { source, storage, signal } = this.#options;
+    const { dir } = storage.snapshots;
     const client = required(source.client, "the source's client");
-    const minIndex = log.hardState.commit;
+    const minIndex = storage.log.hardState.commit;
+    this.#context.logger.warn(
+      { reason: this.index === undefined ? 'this instance has none' : 'the log is filling up' },
+      'downloading a snapshot from the source for the rehearsal, because neither the history nor another instance has one',
+    );
     await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
     const policy = transferPolicyOf(this.#context);
     const file = await saveSnapshot({ client, sizes: source.sizes, dir, policy, signal });
     try {
-      const snapshot = await verifySnapshotFile(file, this.#context.logger);
-      const { index } = snapshot.position;
-      while (log.hardState.commit < index && !this.isLogFull && isFollowing())
-        await pause(CHECK_MS, signal);
-      if (index < minIndex || !isFollowing()) {
-        const text = `the source's snapshot at index ${index} does not continue the local log`;
-        throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
-      }
-      await stageSnapshot(snapshots, snapshot);
+      await this.#replaceWith(file, minIndex);
     } finally {
       await rm(file, { force: true });
     }
+  }
+
+  /**
+   * The old base stays until the log has reached the new one.
+   *
+   * @param known the snapshot's position, if the file may state another
+   */
+  async #replaceWith(file: string, minIndex: number, known?: Position): Promise<void> {
+    const { storage, isFollowing, signal } = this.#options;
+    const { log, snapshots } = storage;
+    const snapshot = await verifySnapshotFile(file, this.#context.logger);
+    const position = known ?? snapshot.position;
+    const { index, term } = position;
+    const isReached = (): boolean => log.hardState.commit >= index;
+    while (!(isReached() || this.isLogFull) && isFollowing()) await pause(CHECK_MS, signal);
+    // A supplier shares this log's history, whereas a silent source may have been restored.
+    const isSameHistory = known && isReached() ? log.termAt(index) === term : isFollowing();
+    if (index < minIndex || !isSameHistory) {
+      const text = `the snapshot at index ${index} does not continue the local log`;
+      throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
+    }
+    await stageSnapshot(snapshots, { ...snapshot, position });
   }
 }

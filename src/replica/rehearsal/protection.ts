@@ -8,12 +8,14 @@ import type { ClusterIds } from '../../server/same-clusters.ts';
 import { EMPTY_STATUS, type ModeStatus } from '../../server/status/build-status.ts';
 import type { HaStatus } from '../../server/status/fields/ha-status.ts';
 import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir/storage.ts';
+import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { Feed } from '../ha/feed.ts';
 import { FeedFollower } from '../ha/follower.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import type { PromotionToUndo, UndoRecord } from '../records/undo-record.ts';
 import { Base } from './base.ts';
+import { fromHistory, fromOwner } from './base-suppliers.ts';
 import { hasMovedOn, undoTargetOf } from './evidence.ts';
 import { isOwner, ownInstance } from './owner.ts';
 import { Receiver } from './receiver.ts';
@@ -89,6 +91,11 @@ export class Protection {
     return sourceId === this.#promotion.source ? this.#parts?.feed : undefined;
   }
 
+  baseOf(sourceId: bigint): PendingSnapshot | undefined {
+    const isKept = sourceId === this.#promotion.source && this.hasBase;
+    return isKept ? this.#parts?.storage.snapshots.find() : undefined;
+  }
+
   /** Returns if the role has to start again. */
   async run(): Promise<void> {
     const context = this.#context;
@@ -104,7 +111,10 @@ export class Protection {
       parts: Omit<Parts, 'storage' | 'base'>,
       follow: () => Promise<void>,
     ): Promise<void> => {
-      const base = new Base(context, { source, storage, isFollowing, signal });
+      const owner = { url: this.#owner.url, sourceId: this.#promotion.source, signal };
+      const suppliers = [fromHistory(context, storage.log)];
+      if (parts.follower !== undefined) suppliers.push(fromOwner(context, owner));
+      const base = new Base(context, { source, storage, suppliers, isFollowing, signal });
       this.#parts = { storage, base, ...parts };
       const tasks = [base.keep(), follow()];
       await Promise.race(tasks).finally(async () => {

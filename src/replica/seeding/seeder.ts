@@ -5,7 +5,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
 import type { DatabaseSizes } from '../../download/database-sizes.ts';
-import { saveSnapshot } from '../../download/save-snapshot.ts';
+import { type SaveOptions, saveSnapshot } from '../../download/save-snapshot.ts';
 import type { TransferPolicy } from '../../download/transfer-policy.ts';
 import { TransferProgress } from '../../download/transfer-progress.ts';
 import { stageSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
@@ -15,6 +15,9 @@ import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { SnapshotSender } from './snapshot-sender.ts';
 
+/** The member that sends a snapshot. */
+export type SnapshotOrigin = Pick<SaveOptions, 'client' | 'sizes' | 'signal'>;
+
 export interface SeederOptions {
   /** A client for the source. */
   readonly client: EtcdClient;
@@ -23,6 +26,7 @@ export interface SeederOptions {
   readonly snapshots: PendingSnapshots;
   readonly sender: SnapshotSender;
   readonly policy: TransferPolicy;
+  readonly standbyPolicy: TransferPolicy;
   /** Reads the member list to store in a snapshot at this standby index. */
   readonly members: (index: number) => Promise<readonly Member[]>;
   /** Returns the standby's cluster version, as major.minor.0. */
@@ -79,9 +83,25 @@ export class Seeder {
    * Downloads a snapshot of the source. Throws SNAPSHOT_WRITE if there is not enough disk space.
    */
   async save(): Promise<void> {
-    const { client, sizes, snapshots, policy, logger, signal } = this.#options;
+    await this.#save(this.#options, this.#options.policy);
+  }
+
+  /** @param convert turns the member's file into a snapshot of the source */
+  async saveFromStandby(
+    member: SnapshotOrigin,
+    convert: (file: string) => Promise<void>,
+  ): Promise<void> {
+    await this.#save(member, this.#options.standbyPolicy, convert);
+  }
+
+  async #save(
+    { client, sizes, signal }: SnapshotOrigin,
+    policy: TransferPolicy,
+    convert?: (file: string) => Promise<void>,
+  ): Promise<void> {
+    const { snapshots, logger } = this.#options;
     const { dir } = snapshots;
-    // Check for space first, to spare the source a useless transfer.
+    // Check for space first, to spare the member a useless transfer.
     await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
     const download = new TransferProgress();
     const onProgress = (bytes: number, totalBytes: number): void => {
@@ -92,6 +112,7 @@ export class Seeder {
     this.#download = download;
     try {
       file = await saveSnapshot({ client, sizes, dir, policy, onProgress, signal });
+      await convert?.(file);
       await stageSnapshot(snapshots, await verifySnapshotFile(file, logger));
     } finally {
       this.#download = undefined;

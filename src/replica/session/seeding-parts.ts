@@ -8,7 +8,8 @@ import type { SiteLocator } from '../seeding/site-locator.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
 import { WatchReset } from '../seeding/watch-reset.ts';
 
-interface SeedingOptions extends Omit<SeederOptions, 'sender' | 'policy' | 'logger'> {
+interface SeedingOptions
+  extends Omit<SeederOptions, 'sender' | 'policy' | 'standbyPolicy' | 'logger'> {
   readonly cluster: StandbyCluster;
   /** The client for the standby's peer ports. */
   readonly http: PeerHttp;
@@ -34,11 +35,12 @@ export function createSeedingParts(context: RunContext, options: SeedingOptions)
   const headers = (): Record<string, string> => peerHeaders(identity, serverVersion() ?? '3.5.0');
   const { logger } = context;
   const policy = transferPolicyOf(context, () => sites.isLocal('source'));
-  const { limiter } = transferPolicyOf(context, () => sites.isLocal('standby'));
+  const standbyPolicy = transferPolicyOf(context, () => sites.isLocal('standby'));
+  const { limiter } = standbyPolicy;
   const sending = { dir, http, from: id, headers, logger, signal };
   const sender = new SnapshotSender({ ...sending, limiter }, 'for-standby');
   return {
-    seeder: new Seeder({ ...options, sender, policy, logger }),
+    seeder: new Seeder({ ...options, sender, policy, standbyPolicy, logger }),
     sender,
     watchReset: new WatchReset(context, {
       clientPorts,

@@ -74,6 +74,7 @@ class CaughtUpStandby implements Promotable {
   problems: Problem[] = [];
   isSourceRunning = async () => false;
   checkCompaction = async (): Promise<string[]> => [];
+  checkReady = async () => this.problems;
   proveReady = async () => this.problems;
   lastDirectWrite = async () => this.directWrite;
   clientStreams = async () => this.streams;

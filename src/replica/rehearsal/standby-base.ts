@@ -1,0 +1,110 @@
+import { open, rename, rm } from 'node:fs/promises';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { Context } from '../../config/context.ts';
+import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
+import { readDatabase } from '../../etcd/bbolt/patched-database.ts';
+import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import { oldestMinorVersion } from '../cluster/versions.ts';
+import { type ClientPort, ClientPorts, tryEachPort } from '../peer/client-ports.ts';
+import { PeerPorts } from '../peer/peer-ports.ts';
+import type { SnapshotOrigin } from '../seeding/seeder.ts';
+import { type StandbyIdentity, writeStandbyDatabase } from '../seeding/standby-database.ts';
+import type { ReplicaSession } from '../session/session.ts';
+
+/*
+ * Until replication ends, a member's database differs from the source's only in the member list and
+ * the log position: injected entries change no keys, leases, users or alarms. So a rehearsal's first
+ * base is a seeding in reverse.
+ */
+
+/** Saves the first base. Returns a warning if only the source could supply it. */
+export async function saveFirstBase(
+  context: Context,
+  session: ReplicaSession,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const { cluster, node, seeder } = session;
+  const reasons = new Set<string>();
+  for (const member of cluster.real.filter(({ id }) => node.leader.isFollowing(id))) {
+    try {
+      await saveFrom(context, session, member, signal);
+      return [];
+    } catch (error) {
+      signal.throwIfAborted();
+      reasons.add(errorText(error));
+    }
+  }
+  const reason = [...reasons].join('; ') || 'none is connected';
+  const text = `no member of the standby could supply a snapshot (${reason}), so the source has to send one`;
+  context.logger.warn(text);
+  await seeder.save();
+  return [text];
+}
+
+async function saveFrom(
+  context: Context,
+  session: ReplicaSession,
+  member: Member,
+  signal: AbortSignal,
+): Promise<void> {
+  const { clientPorts, cluster, seeder } = session;
+  // The log may no longer have the entries that a lagging member has yet to apply.
+  await new PeerPorts(clientPorts.http, cluster.clusterId, context.logger).awaitApplied(member);
+  const convert = async (file: string): Promise<void> =>
+    await relabel(file, await sourceIdentityOf(file, session), signal);
+  using ports = new ClientPorts(context, clientPorts);
+  await tryEachPort(await ports.findFor(member), (client, port) =>
+    seeder.saveFromStandby({ client, sizes: sizesAt(port), signal }, convert),
+  );
+}
+
+/** Returns the metadata that the source had when it held the data of a member's snapshot. */
+async function sourceIdentityOf(
+  file: string,
+  { node, log, link }: ReplicaSession,
+): Promise<StandbyIdentity> {
+  await using snapshot = await SnapshotFile.open(file);
+  const { meta } = snapshot;
+  const index = node.leader.sourceOf(meta);
+  const term = index === undefined ? undefined : log.termAt(index);
+  if (!meta.hasHash || index === undefined || term === undefined) {
+    const text = `the standby's snapshot at index ${meta.index} is incomplete, or the local log does not continue it`;
+    throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
+  }
+  const versions = [...link.versions, meta.membership.clusterVersion].filter(Boolean);
+  const clusterVersion = `${oldestMinorVersion(versions)}.0`;
+  return { members: link.members, clusterVersion, position: { index, term } };
+}
+
+/** Replaces a snapshot with one that has the same data and other metadata. */
+async function relabel(
+  file: string,
+  identity: StandbyIdentity,
+  signal: AbortSignal,
+): Promise<void> {
+  const [written, patched] = [`${file}.written`, `${file}.patched`];
+  try {
+    const database = await writeStandbyDatabase(written, { file }, identity, signal);
+    if (database.base === undefined) return await rename(written, file);
+    await using handle = await open(patched, 'w', 0o600);
+    for await (const chunk of readDatabase(database)) {
+      signal.throwIfAborted();
+      await handle.writeFile(chunk);
+    }
+    await rename(patched, file);
+  } finally {
+    for (const path of [written, patched]) await rm(path, { force: true });
+  }
+}
+
+/** The member keeps applying writes while it sends, so its quota is watched like the source's. */
+function sizesAt(port: ClientPort): SnapshotOrigin['sizes'] {
+  return {
+    read: async () => {
+      // A missed sample is made up for by the next.
+      const size = await port.metrics().then(databaseSizeFromMetrics, () => undefined);
+      return size === undefined ? [] : [size];
+    },
+  };
+}
