@@ -4,6 +4,7 @@ import { repeat, untilAborted } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import { foundRehearsing } from '../../server/promotion/outcome.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { followUnlessDiverged } from '../../storage/data-dir/divergence.ts';
 import { SpaceWait } from '../../storage/data-dir/space-wait.ts';
@@ -19,6 +20,8 @@ import {
 import {
   type Command,
   commandsFor,
+  type IdleRole,
+  isIdle,
   isSteady,
   type LeadingRole,
   nextRole,
@@ -35,9 +38,11 @@ import type { Feed } from '../ha/feed.ts';
 import type { DirectionStart, OpenSession, OperationHost } from '../operation/host.ts';
 import { PromotableStandby } from '../promote/promotable-standby.ts';
 import type { DirectionStore } from '../records/direction-store.ts';
-import { isMarkedPromoted } from '../records/end-markers.ts';
+import { readEnding } from '../records/end-markers.ts';
 import { InstanceList } from '../records/instance-list.ts';
 import { urlsOf } from '../records/known-clusters.ts';
+import { dropPromotion } from '../records/leader-record.ts';
+import { erasePromotion } from '../rehearsal/ended-promotion.ts';
 import { ReplicaSession } from '../session/session.ts';
 import type { Enrolment } from '../setup/enrolment.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
@@ -45,7 +50,7 @@ import type { SwitchoverSync } from '../switchover/sync.ts';
 import { Direction } from './direction.ts';
 import type { SessionStart } from './instance.ts';
 import { Operations } from './operations.ts';
-import { Promoter, type PromoterHost, promotionStage } from './promoter.ts';
+import { abandoned, Promoter, type PromoterHost, promotionStage } from './promoter.ts';
 import { RecordWatcher } from './record-watcher.ts';
 import { RehearsalKeeper } from './rehearsal-keeper.ts';
 import type { WaitingPromotion } from './waiting-promotion.ts';
@@ -81,7 +86,7 @@ export class Controller implements OperationHost {
       this.direction?.opened || this.state.undo
         ? undefined
         : answerWithoutSession(this.direction, this.#context.errors.recent, sinceMs),
-    onRehearsal: seconds => this.rehearsals.open(seconds),
+    onRehearsal: seconds => this.dispatch({ kind: 'rehearsal-opened', seconds }),
     requireRoom: () => requireRoomForRecords(this.#context.config.dataDir.path),
   };
   readonly #context: ModeContext;
@@ -110,8 +115,7 @@ export class Controller implements OperationHost {
       isPromoted: () => this.#isPromoted,
       fail,
     });
-    const isIdle = (): boolean => this.direction?.role === 'promoted';
-    this.rehearsals = new RehearsalKeeper(context, { records: this.records, isIdle, fail });
+    this.rehearsals = new RehearsalKeeper(context, this, fail);
   }
 
   get store(): DirectionStore {
@@ -299,6 +303,18 @@ export class Controller implements OperationHost {
         return promotions.current?.cancel();
       case 'forget-promotion':
         return promotions.clear();
+      case 'refuse-for-rehearsal':
+        return this.#promoter.refuseWaiting(foundRehearsing);
+      case 'drop-promotion':
+        return await this.#dropPromotion();
+      case 'erase-promotion':
+        return await erasePromotion(this.store.current.config.dataDir);
+      case 'record-rehearsal':
+        return await this.rehearsals.recordRehearsal(command.seconds);
+      case 'record-takeover':
+        return await this.rehearsals.recordTakeover();
+      case 'record-promotion':
+        return await this.rehearsals.recordPromotion();
       case 'resume-switchover':
         return await this.operations.resumeSwitchover();
       case 'halt-switchover':
@@ -310,6 +326,16 @@ export class Controller implements OperationHost {
       case 'release-promotion':
         return this.#releasePromotion();
     }
+  }
+
+  async #dropPromotion(): Promise<void> {
+    const { context, promoter } = required(this.direction, 'the direction');
+    const { config, errors, promotions } = context;
+    const request = promotions.current?.request;
+    await dropPromotion(config.dataDir.standby);
+    const error = abandoned();
+    errors.report(error);
+    if (request !== undefined) promoter.onAbandoned(request, error);
   }
 
   /** Runs or refuses the failover that was waiting for an undo. */
@@ -342,6 +368,7 @@ export class Controller implements OperationHost {
       records: this.records,
       promoterHost: this.#promoterHost,
       state,
+      dispatch: event => this.dispatch(event),
     });
     const done = this.#runDirection(direction).catch((error: unknown) => {
       if (error !== abort.signal.reason) this.#failed.abort(error);
@@ -371,8 +398,7 @@ export class Controller implements OperationHost {
       if (direction.role !== 'paused') throw error;
       return await this.#waitForSpace(direction, toSyncerError(error));
     }
-    if (signal.aborted || direction.purpose === 'idle') return;
-    if (await this.rehearsals.findUnrecorded()) return;
+    if (signal.aborted || direction.purpose === 'idle' || direction.role !== 'promoted') return;
     direction.promoter.refuseWaiting(alreadyPromoted);
     logger.warn(
       'the standby has already been promoted, so there is nothing to replicate; idling until stopped',
@@ -390,12 +416,12 @@ export class Controller implements OperationHost {
     await repeat(async () => this.records.notify({ kind: 'space-freed' }), RESUME_RETRY_MS, signal);
   }
 
-  /** Performs one role after another. Returns if the standby is promoted or the direction stopped. */
+  /** Performs one role after another. Returns once the direction is idle or stopped. */
   async #runRoles(direction: Direction): Promise<void> {
     const { config, signal } = direction.context;
     while (!signal.aborted) {
       const { role } = direction;
-      if (role === 'promoted' || role === 'paused' || role === 'halted') return;
+      if (isIdle(role) || role === 'halted') return;
       let outcome: Outcome;
       try {
         outcome = await this.#perform(direction, role);
@@ -403,21 +429,16 @@ export class Controller implements OperationHost {
         if (error === signal.reason) return;
         outcome = { kind: isDiskFull(toSyncerError(error)) ? 'disk-full' : 'failed', error };
         if (toSyncerError(error).code === 'STANDBY_REMOVED') {
-          const isPromoted = await isMarkedPromoted(config.dataDir);
-          outcome = { kind: 'removed', isPromoted, isStopping: signal.aborted, error };
+          const ending = await readEnding(config.dataDir);
+          outcome = { kind: 'removed', ending, isStopping: signal.aborted, error };
         }
       }
-      if ('isPromoted' in outcome && outcome.isPromoted && (await this.rehearsals.findUnrecorded()))
-        outcome = { kind: 'rehearsal-opened' };
       const next = this.#changeRole(direction, outcome);
       if ((next === 'halted' || next === 'paused') && 'error' in outcome) throw outcome.error;
     }
   }
 
-  async #perform(
-    direction: Direction,
-    role: Exclude<Role, 'promoted' | 'paused' | 'halted'>,
-  ): Promise<Outcome> {
+  async #perform(direction: Direction, role: Exclude<Role, IdleRole | 'halted'>): Promise<Outcome> {
     if (role === 'starting') return await direction.open();
     if (role === 'adopting') return await direction.adopt();
     if (role === 'rehearsing') return await direction.rehearse();
@@ -437,8 +458,7 @@ export class Controller implements OperationHost {
       'role changed',
     );
     direction.role = role;
-    if (role === 'joining' || role === 'passive' || role === 'promoted' || role === 'paused')
-      direction.opened = undefined;
+    if (role === 'joining' || role === 'passive' || isIdle(role)) direction.opened = undefined;
     return role;
   }
 

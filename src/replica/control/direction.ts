@@ -16,6 +16,7 @@ import { isOwn } from '../cluster/own-members.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import {
   firstRole,
+  isIdle,
   isOffline,
   isSwitching,
   type LeadingRole,
@@ -47,13 +48,12 @@ import type { RecordWatcher } from './record-watcher.ts';
 import { ReversalHint } from './reversal-hint.ts';
 import { SingleInstance } from './single-instance.ts';
 
-interface DirectionOptions {
+interface DirectionOptions extends Pick<DirectionParts, 'state' | 'dispatch'> {
   readonly purpose: Purpose;
   readonly start: DirectionStart;
   readonly instances: InstanceList;
   readonly records: Pick<RecordWatcher, 'locateStandby' | 'sync' | 'store'>;
   readonly promoterHost: PromoterHost;
-  readonly state: () => State;
 }
 
 /**
@@ -111,8 +111,7 @@ export class Direction {
 
   /** undefined unless this direction takes part in takeovers. */
   get ha(): HaInstance | undefined {
-    const isIdle = this.role === 'promoted' || this.role === 'paused';
-    return !isIdle && this.#instance instanceof HaInstance ? this.#instance : undefined;
+    return !isIdle(this.role) && this.#instance instanceof HaInstance ? this.#instance : undefined;
   }
 
   get needsSource(): boolean {
@@ -138,6 +137,7 @@ export class Direction {
   status(): ModeStatus {
     if (this.protection !== undefined) return this.protection.status;
     if (this.role === 'paused') return { phase: 'stopped' };
+    if (this.role === 'entering-rehearsal') return { phase: 'starting' };
     const ha = this.ha && { ha: this.ha.status };
     if (this.opened !== undefined) {
       const { session, promotable } = this.opened;
@@ -253,7 +253,7 @@ export class Direction {
   async #findClusters(): Promise<Outcome> {
     const { context, purpose, promoter } = this;
     const { config, signal } = context;
-    const { start, instances, records, state } = this.#options;
+    const { start, instances, records, state, dispatch } = this.#options;
     const { planned, logStart } = start;
     const askInstances = async (): Promise<void> => await records.sync?.ask();
     this.#source ??= await openSource(context, this.#noteError);
@@ -287,6 +287,7 @@ export class Direction {
       start,
       promoter,
       state,
+      dispatch,
       opened: () => this.opened,
     };
     if (logStart !== undefined && storage.log.lastIndex === 0) await storage.log.reset(logStart);

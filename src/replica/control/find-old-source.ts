@@ -14,7 +14,7 @@ import type { Controller } from './controller.ts';
 /** Returns undefined unless a promotion has ended the current direction. */
 export async function findOldSource(controller: Controller): Promise<EtcdObserver | undefined> {
   const isIdle = (): boolean => roleOf(controller.state) === 'promoted';
-  if (!isIdle() || (await controller.rehearsals.findUnrecorded())) return undefined;
+  if (!isIdle()) return undefined;
   const { store } = controller;
   const { current: context, record } = store;
   const { dataDir } = context.config;

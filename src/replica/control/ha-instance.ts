@@ -24,7 +24,7 @@ import { InstanceFinder } from '../ha/instance-finder.ts';
 import { replaceLearner } from '../ha/replace-learner.ts';
 import { TakeoverLink } from '../ha/takeover-link.ts';
 import type { InstanceList } from '../records/instance-list.ts';
-import { dropPromotion, type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
+import { type RecordSummary, readRecordSummary } from '../records/leader-record.ts';
 import { type Enrolment, requestEnrolment } from '../setup/enrolment.ts';
 import { ActivePeriod } from './active-period.ts';
 import { findStandby } from './find-standby.ts';
@@ -178,7 +178,7 @@ export class HaInstance implements Instance {
     const round = this.#round ?? (await this.#beginRound('claiming'));
     const { config, logger, errors } = this.#context;
     const { dataDir } = config;
-    const { storage, state, opened } = this.#parts;
+    const { storage, state, opened, dispatch } = this.#parts;
     if (role === 'promoting') await round.takeover?.stop();
     const takeover = role === 'promoting' ? undefined : round.takeover;
     const others = (): readonly InstanceInfo[] => this.#finder.others;
@@ -195,7 +195,11 @@ export class HaInstance implements Instance {
         ...start,
         ha: { takeover, feed, describeInstance: own, confirmYield },
       });
-      if (period.isPromotionOvertaken) await this.#dropPromotion(start.cluster);
+      if (period.isPromotionOvertaken)
+        await dispatch({
+          kind: 'promotion-overtaken',
+          isUnmarked: await isUnmarked(this.#http, start.cluster),
+        });
     };
 
     this.#active = period;
@@ -213,8 +217,7 @@ export class HaInstance implements Instance {
       this.#active = undefined;
     }
     round.context.signal.throwIfAborted();
-    // As after a restart, the leader's record decides whether the promotion is resumed.
-    if (state().promotion === 'recorded') this.#context.promotions.clear();
+    await dispatch({ kind: 'leadership-lost' });
     if (period.hasLostLearner) this.#lostLearner = opened()?.session.learner.memberId;
     if (!isOffline(role))
       this.#failedTakeovers = period.hasCaughtUp ? 0 : this.#failedTakeovers + 1;
@@ -407,20 +410,5 @@ export class HaInstance implements Instance {
     const onRetry = (error: SyncerError): void => void this.#context.errors.record(error);
     await verifySourceHistory(this.#context, { source, learner, formerId, signal, onRetry });
     return { cluster, learner, signal };
-  }
-
-  /** Drops the recorded promotion, unless it may have been marked. It is then resumed again. */
-  async #dropPromotion(cluster: StandbyCluster): Promise<void> {
-    const { config, errors, promotions } = this.#context;
-    const request = promotions.current?.request;
-    const isDropped = await isUnmarked(this.#http, cluster);
-    if (isDropped) await dropPromotion(config.dataDir.standby);
-    promotions.clear();
-    if (!isDropped) return;
-    const text =
-      'an interrupted promotion was abandoned, because another instance has led the standby since: the standby is not promoted, so run `etcd-syncer promote` again if it should be';
-    const error = new SyncerError('PROMOTE_CALLED_OFF', text);
-    errors.report(error);
-    if (request !== undefined) this.#parts.promoter.onAbandoned(request, error);
   }
 }

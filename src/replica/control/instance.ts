@@ -2,7 +2,7 @@ import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { InstanceInfo } from '../cluster/instance-info.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
-import type { LeadingRole, Outcome, State } from '../core/role.ts';
+import type { LeadingRole, Outcome, ProcessEvent, State } from '../core/role.ts';
 import type { Feed } from '../ha/feed.ts';
 import type { TakeoverLink } from '../ha/takeover-link.ts';
 import type { DirectionStart, OpenSession } from '../operation/host.ts';
@@ -22,6 +22,8 @@ export interface DirectionParts {
   readonly start: DirectionStart;
   readonly promoter: Promoter;
   readonly state: () => State;
+  /** Only for events that do not stop this direction, which would then wait for itself. */
+  readonly dispatch: (event: ProcessEvent) => Promise<void>;
   /** See `SwitchoverSync.ask`. */
   readonly askInstances: () => Promise<void>;
   /** The latest session, until the process leaves the leading roles. */

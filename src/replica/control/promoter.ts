@@ -178,6 +178,12 @@ export function isFailoverRequested({ current }: PromotionQueue): boolean {
   return current?.isFinished === false && current.request.acceptLoss && !current.request.dryRun;
 }
 
+export function abandoned(): SyncerError {
+  const text =
+    'an interrupted promotion was abandoned, because another instance has led the standby since: the standby is not promoted, so run `etcd-syncer promote` again if it should be';
+  return new SyncerError('PROMOTE_CALLED_OFF', text);
+}
+
 function causeOf(last: RecordedError | undefined): string {
   return last === undefined ? '' : ` (last error: ${last.code}: ${last.message})`;
 }

@@ -61,11 +61,9 @@ export class PromotionReview {
     const atMs = performance.now();
     if (!this.#isPromoted || (this.#isCurrent && atMs - (this.#last?.atMs ?? 0) < REVIEW_MS))
       return;
-    const { store, rehearsals } = this.#controller;
-    const { current: context, record } = store;
+    const { current: context, record } = this.#controller.store;
     let reason = this.outdated;
     try {
-      if (await rehearsals.findUnrecorded()) return;
       reason = await orAborted(findContradiction(context, signal), signal);
     } catch (error) {
       context.logger.debug({ reason: errorText(error) }, 'could not review the promotion');

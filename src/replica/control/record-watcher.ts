@@ -21,7 +21,6 @@ import {
   type SwitchoverRecord,
 } from '../records/switchover-record.ts';
 import { compareUndo, type UndoRecord } from '../records/undo-record.ts';
-import { forgetPromotion, readPromotion, reopen } from '../rehearsal/ended-promotion.ts';
 import { isStandbyPromoted } from '../switchover/later-decisions.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import { SwitchoverSync, type SyncHost } from '../switchover/sync.ts';
@@ -253,7 +252,7 @@ export class RecordWatcher {
       return await this.#followUndo(previous.undo);
     const undone = record.undo?.undone ?? 0;
     if (record.count === previous.count && undone > (previous.undo?.undone ?? 0))
-      await this.#forgetPromotion();
+      await dispatch({ kind: 'undone-elsewhere' });
     await this.store.write(record);
     const { count, last, pending } = record;
     this.#context.logger.info(
@@ -270,15 +269,6 @@ export class RecordWatcher {
       { logStart: isCompleted ? cutOf(previous)?.standby : undefined },
     );
     await this.#followUndo(previous.undo);
-  }
-
-  /** Another instance has undone it. This one joins as a passive instance. */
-  async #forgetPromotion(): Promise<void> {
-    const { dataDir } = this.store.current.config;
-    await this.#host.dispatch({ kind: 'promotion-undone' });
-    await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
-    await forgetPromotion(dataDir);
-    await reopen(dataDir, await readPromotion(dataDir));
   }
 
   async #followUndo(before: UndoRecord | undefined): Promise<void> {

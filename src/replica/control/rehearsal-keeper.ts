@@ -4,6 +4,7 @@ import { required } from '../../base/util/required.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
+import { needsOwner, type ProcessEvent, type State } from '../core/role.ts';
 import type { UndoState } from '../core/undo.ts';
 import {
   isMarkedPromoted,
@@ -29,22 +30,26 @@ const REVIEW_MS = 10_000;
 
 interface KeeperHost {
   readonly records: Pick<RecordWatcher, 'store' | 'sync' | 'changeUndo' | 'settled'>;
-  /** True while the current direction idles after a promotion. */
-  readonly isIdle: () => boolean;
-  readonly fail: (error: unknown) => void;
+  readonly state: State;
+  dispatch(event: ProcessEvent): Promise<void>;
 }
 
-/** Records the start of a rehearsal, and each change of the instance that owns it. */
+/**
+ * Keeps the record of a rehearsal or an undo. It reports what becomes of the owner and the standby
+ * to ../core/role.ts, whose commands call the `record` methods.
+ */
 export class RehearsalKeeper {
   readonly #context: ModeContext;
   readonly #host: KeeperHost;
+  readonly #fail: (error: unknown) => void;
   /** Since when a rehearsal or an undo has had no owner that responds. */
   #orphanedMs: number | undefined;
   #outdated: { readonly promotion: PromotionToUndo; readonly reason: string } | undefined;
 
-  constructor(context: ModeContext, host: KeeperHost) {
+  constructor(context: ModeContext, host: KeeperHost, fail: (error: unknown) => void) {
     this.#context = context;
     this.#host = host;
+    this.#fail = fail;
   }
 
   get state(): UndoState | undefined {
@@ -82,24 +87,46 @@ export class RehearsalKeeper {
 
   /** Runs until the signal is aborted. */
   start(signal: AbortSignal): void {
-    repeat(() => this.#checkOwner(performance.now()), CHECK_MS, signal).catch(this.#host.fail);
-    repeat(() => this.review(), REVIEW_MS, signal).catch(this.#host.fail);
+    repeat(() => this.#checkOwner(performance.now()), CHECK_MS, signal).catch(this.#fail);
+    repeat(() => this.review(), REVIEW_MS, signal).catch(this.#fail);
   }
 
-  /** Returns when the leader's record says that a rehearsal began, unless that is recorded already. */
-  async findUnrecorded(): Promise<number | undefined> {
+  /** Does nothing if the rehearsal is recorded already. */
+  async recordRehearsal(seconds: number | undefined): Promise<void> {
     const { dataDir } = this.#host.records.store.current.config;
-    return (await readUnrecordedRehearsal(dataDir, this.#record))?.startedMs;
-  }
-
-  /** Call this once a rehearsal's failover is complete. */
-  async open(seconds: number | undefined): Promise<void> {
-    const startedMs = await this.findUnrecorded();
+    const { startedMs } = (await readUnrecordedRehearsal(dataDir, this.#record)) ?? {};
     if (startedMs === undefined) return;
-    const { dataDir } = this.#host.records.store.current.config;
     const promotion = required(await readPromotion(dataDir), "the leader's record");
     const rehearsal = { startedMs, seconds };
     await this.#own(() => ({ rehearsal, promotion, seenRevision: undefined }));
+  }
+
+  async recordTakeover(): Promise<void> {
+    const before = required(this.#record, 'the record');
+    this.#context.logger.warn(
+      { url: before.owner.url },
+      'taking over from an instance that does not respond',
+    );
+    const pending = before.pending && { ...before.pending, isInterrupted: true };
+    await this.#own(record => (record === before ? { pending } : undefined));
+  }
+
+  /** Ends the rehearsal or undo, and leaves the standby promoted. */
+  async recordPromotion(): Promise<void> {
+    const before = required(this.#record, 'the record');
+    const { attempts, rehearsal } = before;
+    this.#context.logger.warn(
+      'the rehearsal or undo has ended, because the standby has become the primary',
+    );
+    const change = {
+      attempts: attempts + 1,
+      promotion: undefined,
+      pending: undefined,
+      rehearsal: rehearsal && { ...rehearsal, endedMs: rehearsal.endedMs ?? Date.now() },
+    };
+    await this.#host.records.changeUndo(record =>
+      record === before ? changed(record, change) : undefined,
+    );
   }
 
   async beginUndo(promotion: PromotionToUndo, pending: PendingUndo): Promise<void> {
@@ -108,11 +135,11 @@ export class RehearsalKeeper {
   }
 
   /**
-   * Compares the record with the standby, and ends a rehearsal if that has become the primary. Any
+   * Compares the record with the standby, which ends a rehearsal by becoming the primary. Any
    * other contradiction is only reported: a guessed record could outrank the other instances' true one.
    */
   async review(): Promise<void> {
-    const { store, changeUndo } = this.#host.records;
+    const { store } = this.#host.records;
     const { logger } = this.#context;
     const before = this.#record;
     const promotion = before?.promotion;
@@ -128,17 +155,8 @@ export class RehearsalKeeper {
     // An owner that responds is about to send its record.
     this.#outdated =
       isContradicted && !state?.otherOwner ? { promotion, reason: objection.reason } : undefined;
-    if (objection?.kind !== 'primary' || state?.isOwnUndo) return;
-    logger.warn({ reason: objection.reason }, 'the rehearsal or undo has ended');
-    const { attempts, rehearsal } = before;
-    const ended = rehearsal && { ...rehearsal, endedMs: rehearsal.endedMs ?? Date.now() };
-    const change = {
-      attempts: attempts + 1,
-      promotion: undefined,
-      pending: undefined,
-      rehearsal: ended,
-    };
-    await changeUndo(record => (record === before ? changed(record, change) : undefined));
+    if (objection?.kind === 'primary')
+      await this.#host.dispatch({ kind: 'standby-became-primary' });
   }
 
   get #record(): UndoRecord | undefined {
@@ -146,20 +164,13 @@ export class RehearsalKeeper {
   }
 
   async #checkOwner(nowMs: number): Promise<void> {
-    const { config, logger } = this.#context;
-    const { records, isIdle } = this.#host;
-    const before = this.#record;
-    const isOrphan =
-      before?.promotion === undefined
-        ? isIdle() && (await this.findUnrecorded()) !== undefined
-        : !isOwner(config, before.owner) && this.state?.otherOwner === undefined;
+    const { records, state } = this.#host;
+    const owner = this.#record?.owner;
+    const isOrphan = needsOwner(state, owner !== undefined && isOwner(this.#context.config, owner));
     this.#orphanedMs = isOrphan ? (this.#orphanedMs ?? nowMs) : undefined;
     if (this.#orphanedMs === undefined) return;
     if (records.sync?.isOwnTurn(this.#orphanedMs, OWNER_LOST_MS) === false) return;
-    if (before?.promotion === undefined) return await this.open(undefined);
-    logger.warn({ url: before.owner.url }, 'taking over from an instance that does not respond');
-    const pending = before.pending && { ...before.pending, isInterrupted: true };
-    await this.#own(record => (record === before ? { pending } : undefined));
+    await this.#host.dispatch({ kind: 'owner-lost' });
   }
 
   /** The marker tells an undo that this directory has yet to be prepared for it. */

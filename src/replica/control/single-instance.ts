@@ -114,11 +114,10 @@ export class SingleInstance implements Instance {
    * member list does not show that promotion yet.
    */
   async #awaitPromotion(): Promise<Outcome> {
-    const { standbyPeers, sourceId, state } = this.#parts;
-    const { promotions, signal } = this.#context;
+    const { standbyPeers, sourceId, dispatch } = this.#parts;
+    const { signal } = this.#context;
     await pause(FAST_POLL_MS, signal);
-    // That process finishes any promotion that has begun here.
-    if (state().promotion === 'recorded') promotions.clear();
+    await dispatch({ kind: 'leadership-lost' });
     this.#cluster = await findStandby(this.#context, {
       tls: standbyPeers.tls,
       sourceId,

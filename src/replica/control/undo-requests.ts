@@ -7,7 +7,7 @@ import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts'
 import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { isMarkedPromoted } from '../records/end-markers.ts';
+import { readEnding } from '../records/end-markers.ts';
 import { endingOf, type PromotionToUndo } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
 import { guardUndo, undoTargetOf } from '../rehearsal/evidence.ts';
@@ -173,7 +173,7 @@ export class UndoRequests implements UndoApi {
 
   async #readRealPromotion(): Promise<PromotionToUndo | undefined> {
     const { dataDir } = this.#controller.store.current.config;
-    if (!(await isMarkedPromoted(dataDir))) return undefined;
+    if ((await readEnding(dataDir))?.kind !== 'promotion') return undefined;
     const promotion = await readPromotion(dataDir);
     if (promotion !== undefined) return promotion;
     throw refused(

@@ -32,6 +32,7 @@ export class WaitingPromotion implements Promotion {
     return {
       step: error === undefined ? 'asking the source' : 'refused',
       dry_run: this.request.dryRun,
+      ...(this.request.rehearsal && { rehearsal: true }),
       cluster_id: '0',
       destination: '',
       ready: false,

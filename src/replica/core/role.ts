@@ -1,5 +1,6 @@
 import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
+import type { Ending } from './ending.ts';
 import type { SwitchoverProgress } from './switchover.ts';
 import { purposeDuring, type UndoState } from './undo.ts';
 
@@ -9,7 +10,8 @@ import { purposeDuring, type UndoState } from './undo.ts';
  *
  * - `nextRole`: the role that follows when one ends.
  * - `decidePassive` and `findReasonToStepDown`: when a role ends under --ha.
- * - `commandsFor`: which directions and operations to start and stop.
+ * - `commandsFor`: which directions and operations to start and stop, when a rehearsal begins and
+ *   ends, and when a promotion is cleared.
  * - `findRefusal`, in admission.ts: whether an operator's request may start.
  *
  * The state has no file of its own. The controller derives it from the stored records and from what
@@ -40,6 +42,8 @@ export type Role =
   | LeadingRole
   /** Idle, because the standby has its own leader. Exiting would make a supervisor restart it. */
   | 'promoted'
+  /** Idle until a rehearsal, whose failover is complete, is in the record that the instances share. */
+  | 'entering-rehearsal'
   /** Keeping the source's data on disk, while the standby has its own leader for a rehearsal. */
   | 'rehearsing'
   /** Waiting for space on a full disk, with the storage and the peer ports closed. */
@@ -48,7 +52,11 @@ export type Role =
   | 'halted';
 
 /** An operation outranks the roles of the directions, which it starts and stops. */
-export type ProcessRole = Role | 'switching' | 'failing-back' | 'undoing';
+export type ProcessRole =
+  | Exclude<Role, 'entering-rehearsal'>
+  | 'switching'
+  | 'failing-back'
+  | 'undoing';
 
 export type OperationName = 'switchover' | 'failback' | 'undo';
 
@@ -131,6 +139,7 @@ export function roleOf(state: State): ProcessRole {
   if (undo?.kind === 'rehearsal') return 'rehearsing';
   if (failback !== undefined || planning === 'failback') return 'failing-back';
   if (isSwitching(state) || planning === 'switchover') return 'switching';
+  if (role === 'entering-rehearsal') return 'promoting';
   if (role === 'promoted' || promotion === 'done') return 'promoted';
   // A promotion runs in the session of whichever role admitted it.
   if (promotion === 'running' || promotion === 'recorded' || session === 'ended')
@@ -144,6 +153,14 @@ export function isSwitching({ switchover }: State): boolean {
   return switchover.step !== 'rolling-back' && switchover.rollback !== 'suspended';
 }
 
+/** The roles in which a direction has closed its storage and its ports. */
+const IDLE_ROLES = ['promoted', 'entering-rehearsal', 'paused'] as const satisfies Role[];
+export type IdleRole = (typeof IDLE_ROLES)[number];
+
+export function isIdle(role: Role): role is IdleRole {
+  return IDLE_ROLES.some(idle => idle === role);
+}
+
 export function isOffline(role: LeadingRole): boolean {
   return role === 'offline' || role === 'promoting';
 }
@@ -154,14 +171,14 @@ export type Outcome =
   | { readonly kind: 'joined' | 'source-unreachable' | 'source-reachable' | 'log-lost' }
   | { readonly kind: 'elected' | 'elected-for-failover' | 'promotion-interrupted' | 'deposed' }
   | { readonly kind: 'claimed' | 'members-changed' | 'adoption-due' | 'adoption-ended' }
-  /** The rehearsal's base has changed, or its failover is complete and has yet to be recorded. */
-  | { readonly kind: 'base-replaced' | 'rehearsal-opened' }
-  /** The data directory has a marker file of a promotion or divergence. */
-  | { readonly kind: 'end-marker'; readonly isPromoted: boolean; readonly error: unknown }
-  /** The standby has removed the virtual members. `isPromoted` is true if that left a marker. */
+  /** The rehearsal's base has changed. */
+  | { readonly kind: 'base-replaced' }
+  /** The data directory has a marker file of an `ending`, or else of a divergence. */
+  | { readonly kind: 'end-marker'; readonly ending: Ending | undefined; readonly error: unknown }
+  /** The standby has removed the virtual members. There is an `ending` if that left a marker. */
   | {
       readonly kind: 'removed';
-      readonly isPromoted: boolean;
+      readonly ending: Ending | undefined;
       readonly isStopping: boolean;
       readonly error: unknown;
     }
@@ -201,21 +218,32 @@ export function nextRole(state: State, role: Role, outcome: Outcome): Role {
     case 'members-changed':
     case 'base-replaced':
       return role;
-    case 'rehearsal-opened':
-      return 'promoted';
     case 'end-marker':
-      return outcome.isPromoted && staysAfterPromotion(state, role) ? 'promoted' : 'halted';
-    case 'removed':
+      return roleAfterEnding(state, role, outcome.ending);
+    case 'removed': {
+      const next = roleAfterEnding(state, role, outcome.ending);
       // Another instance's switchover may have promoted the standby. Its record will stop this
       // direction, or has just done so.
-      if (state.ha && (state.switchover !== undefined || outcome.isStopping)) return 'promoted';
-      return outcome.isPromoted && staysAfterPromotion(state, role) ? 'promoted' : 'halted';
+      const maySwitch = state.ha && (state.switchover !== undefined || outcome.isStopping);
+      return next === 'halted' && maySwitch ? 'promoted' : next;
+    }
     case 'disk-full': {
       // An operation may have lost its last record, and only a new process resumes from the disk.
       const isStarting = roleOf(state) === 'starting' && state.switchover === undefined;
       return isSteady(state) || isStarting ? 'paused' : 'halted';
     }
     case 'failed':
+      return 'halted';
+  }
+}
+
+function roleAfterEnding(state: State, role: Role, ending: Ending | undefined): Role {
+  switch (ending?.kind) {
+    case 'rehearsal':
+      return 'entering-rehearsal';
+    case 'promotion':
+      return staysAfterPromotion(state, role) ? 'promoted' : 'halted';
+    case undefined:
       return 'halted';
   }
 }
@@ -399,6 +427,18 @@ export type ProcessEvent =
       readonly isNewDirection: boolean;
       readonly wasRunning: boolean;
     }
+  /** The session has ended, and another process may lead the standby. */
+  | { readonly kind: 'leadership-lost' }
+  /** See `isPromotionOvertaken`. `isUnmarked` is true if the members prove that it had no effect. */
+  | { readonly kind: 'promotion-overtaken'; readonly isUnmarked: boolean }
+  /** A rehearsal's failover is complete. `seconds` is unknown if it was interrupted. */
+  | { readonly kind: 'rehearsal-opened'; readonly seconds: number | undefined }
+  /** `needsOwner` has been true for so long that it is this instance's turn. */
+  | { readonly kind: 'owner-lost' }
+  /** During a rehearsal or an undo, the standby has proved that it was promoted for good. */
+  | { readonly kind: 'standby-became-primary' }
+  /** Another instance has completed an undo. Its record is about to be stored. */
+  | { readonly kind: 'undone-elsewhere' }
   /** A rehearsal or an undo has begun, has ended, or is at another step or instance. */
   | { readonly kind: 'undo-changed'; readonly isNewOwner: boolean }
   /** The files of the promotion are about to be deleted. */
@@ -414,7 +454,13 @@ export type Command =
   | { readonly kind: 'start'; readonly slot: Slot; readonly purpose: Purpose }
   | { readonly kind: 'stop'; readonly slots: readonly Slot[] }
   | { readonly kind: 'make-next-current' | 'delete-other-directions' }
-  | { readonly kind: 'cancel-promotion' | 'forget-promotion' }
+  /** These act on the latest request, which is kept only in memory. */
+  | { readonly kind: 'cancel-promotion' | 'forget-promotion' | 'refuse-for-rehearsal' }
+  /** These take a promotion out of the data directory: one that had no effect, or one that is undone. */
+  | { readonly kind: 'drop-promotion' | 'erase-promotion' }
+  /** These change the record of a rehearsal or an undo, after which `undo-changed` follows. */
+  | { readonly kind: 'record-rehearsal'; readonly seconds: number | undefined }
+  | { readonly kind: 'record-takeover' | 'record-promotion' }
   | { readonly kind: 'resume-switchover' | 'halt-switchover' | 'resume-failback' }
   | { readonly kind: 'run-undo' | 'release-promotion' };
 
@@ -425,14 +471,16 @@ const STOP_ALL: Command = { kind: 'stop', slots: ['current', 'next'] };
 const DELETE_OTHERS: Command = { kind: 'delete-other-directions' };
 const CANCEL_PROMOTION: Command = { kind: 'cancel-promotion' };
 const FORGET_PROMOTION: Command = { kind: 'forget-promotion' };
+const ERASE_PROMOTION: Command = { kind: 'erase-promotion' };
 
 /** Each command must have finished before the next one begins. */
 export function commandsFor(state: State, event: ProcessEvent): readonly Command[] {
-  if (state.phase === 'starting') return [];
+  // Nothing runs yet, but the other instances' records arrive already.
+  if (state.phase === 'starting') return event.kind === 'undone-elsewhere' ? [ERASE_PROMOTION] : [];
   const { current, next } = state.directions;
   switch (event.kind) {
     case 'started':
-      return start(state);
+      return [...refuseForRehearsal(state), ...start(state)];
     case 'stopping':
       return [STOP_ALL];
     case 'rollback-reviewed':
@@ -450,6 +498,22 @@ export function commandsFor(state: State, event: ProcessEvent): readonly Command
       if (state.undo !== undefined) return [];
       if (event.wasRunning || current === undefined) return [STOP_ALL, ...replicate(state)];
       return state.switchover?.hasCut ? [] : [DELETE_OTHERS];
+    case 'leadership-lost':
+      // As after a restart, the leader's record decides whether the promotion is resumed.
+      return state.promotion === 'recorded' ? [FORGET_PROMOTION] : [];
+    case 'promotion-overtaken':
+      return event.isUnmarked ? [{ kind: 'drop-promotion' }] : [FORGET_PROMOTION];
+    case 'rehearsal-opened':
+      return [{ kind: 'record-rehearsal', seconds: event.seconds }];
+    case 'owner-lost':
+      return [
+        state.undo ? { kind: 'record-takeover' } : { kind: 'record-rehearsal', seconds: undefined },
+      ];
+    case 'standby-became-primary':
+      // A running undo has its own guard, and rolls back first.
+      return state.undo?.isOwnUndo === false ? [{ kind: 'record-promotion' }] : [];
+    case 'undone-elsewhere':
+      return [STOP_ALL, ...forgetUnlessWaiting(state), ERASE_PROMOTION];
     case 'undo-changed':
       return followUndo(state, event.isNewOwner);
     case 'undo-recorded':
@@ -505,10 +569,27 @@ function followUndo(state: State, isNewOwner: boolean): readonly Command[] {
   // A rehearsal that ends without an undo has become a real promotion.
   const purpose = undo ? purposeDuring(undo) : current === 'rehearse' ? 'idle' : current;
   if (phase === 'stopping' || purpose === undefined) return [];
+  // The new record may say that the rehearsal is over, so the markers are read again.
+  if (undo === undefined && state.directionRole === 'entering-rehearsal')
+    return [STOP_CURRENT, START];
   if (purpose === current && !(isNewOwner && purpose === 'rehearse')) return [];
   // `promote --rehearsal` is still reading its result.
   const forget = purpose === 'rehearse' ? [] : forgetUnlessWaiting(state);
-  return [STOP_ALL, ...forget, { kind: 'start', slot: 'current', purpose }];
+  const refuse = current === 'replicate' ? refuseForRehearsal(state) : [];
+  return [...refuse, STOP_ALL, ...forget, { kind: 'start', slot: 'current', purpose }];
+}
+
+/** A request from before the rehearsal was known waits for a session, and there will be none. */
+function refuseForRehearsal({ undo, promotion }: State): readonly Command[] {
+  const isStranded =
+    undo?.kind === 'rehearsal' && undo.step === undefined && promotion === 'waiting';
+  return isStranded ? [{ kind: 'refuse-for-rehearsal' }] : [];
+}
+
+/** True if no instance that responds is in charge of the rehearsal or undo. */
+export function needsOwner({ undo, directionRole }: State, isOwner: boolean): boolean {
+  if (undo === undefined) return directionRole === 'entering-rehearsal';
+  return !isOwner && undo.otherOwner === undefined;
 }
 
 /** A failover may be waiting for the undo. */

@@ -16,7 +16,7 @@ import { failbackRefused } from '../core/admission.ts';
 import { termLimitAfter } from '../core/claim.ts';
 import { openPeerClient, sourcePeerSettings, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import { isMarkedPromoted } from '../records/end-markers.ts';
+import { readEnding } from '../records/end-markers.ts';
 import { readRecordedClusters, readRecordSummary } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
 import {
@@ -81,7 +81,7 @@ export async function planFailback(
 ): Promise<CheckedFailback> {
   const { config, logger } = context;
   const { dataDir } = config;
-  if (!(await isMarkedPromoted(dataDir))) {
+  if ((await readEnding(dataDir))?.kind !== 'promotion') {
     const hasReversed = (await switchoverFile(dataDir).read())?.last !== undefined;
     const since = hasReversed ? ' since the last failback or switchover, which is complete' : '';
     throw failbackRefused(

@@ -59,23 +59,21 @@ export async function readUnrecordedRehearsal(
 }
 
 export interface EndMarkers {
-  readonly isPromoted: boolean;
+  readonly ending: Ending | undefined;
   /** STANDBY_DIVERGED, or STANDBY_REMOVED because a promotion removes the virtual members. */
   readonly error: SyncerError;
 }
 
 /** Returns undefined if there is no marker. */
-export async function readEndMarkers({
-  standbyDiverged,
-  standbyPromoted,
-}: DataDir): Promise<EndMarkers | undefined> {
+export async function readEndMarkers(dataDir: DataDir): Promise<EndMarkers | undefined> {
+  const { standbyDiverged, standbyPromoted } = dataDir;
   const [diverged, promoted] = [await standbyDiverged.read(), await standbyPromoted.read()];
-  const isPromoted = promoted !== undefined;
+  const ending = promoted === undefined ? undefined : await readEnding(dataDir);
   if (diverged !== undefined) {
     const text = `${standbyDiverged.path}: ${diverged}`;
-    return { isPromoted, error: new SyncerError('STANDBY_DIVERGED', text) };
+    return { ending, error: new SyncerError('STANDBY_DIVERGED', text) };
   }
-  if (!isPromoted) return undefined;
+  if (ending === undefined) return undefined;
   const text = `${standbyPromoted.path}: ${promoted}. To make the old source the standby, start etcd-syncer with --after-promote and run \`etcd-syncer failback\``;
-  return { isPromoted, error: new SyncerError('STANDBY_REMOVED', text) };
+  return { ending, error: new SyncerError('STANDBY_REMOVED', text) };
 }

@@ -1,4 +1,4 @@
-import { rm } from 'node:fs/promises';
+import { mkdir, rm } from 'node:fs/promises';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { readRecordedClusters, readRecordSummary, writeRecord } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
@@ -42,4 +42,11 @@ export async function forgetPromotion(dataDir: DataDir): Promise<void> {
   await dataDir.standbySaved.remove();
   for (const path of [dataDir.promotionFacts, dataDir.standbySnapshot])
     await rm(path, { force: true });
+}
+
+/** Prepares this directory for a passive instance, after another one's undo. */
+export async function erasePromotion(dataDir: DataDir): Promise<void> {
+  await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+  await forgetPromotion(dataDir);
+  await reopen(dataDir, await readPromotion(dataDir));
 }

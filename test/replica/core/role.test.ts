@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import { findRefusal } from '../../../src/replica/core/admission.ts';
+import { PROMOTED, rehearsingSince } from '../../../src/replica/core/ending.ts';
 import {
   type ActiveView,
   type Command,
@@ -115,8 +116,8 @@ describe('requests', () => {
 describe('the next role', () => {
   const found = { kind: 'found', purpose: 'replicate', canFinishPromotion: false } as const;
   const full = { kind: 'disk-full', error: '' } as const;
-  const marked = { kind: 'end-marker', isPromoted: true, error: 'marker' } as const;
-  const removed = { kind: 'removed', isPromoted: false, isStopping: false, error: '' } as const;
+  const marked = { kind: 'end-marker', ending: PROMOTED, error: 'marker' } as const;
+  const removed = { kind: 'removed', ending: undefined, isStopping: false, error: '' } as const;
 
   test.each<[Change, Role, Outcome, Role]>([
     [{}, 'starting', found, 'joining'],
@@ -129,17 +130,19 @@ describe('the next role', () => {
     [{}, 'offline', { kind: 'source-reachable' }, 'joining'],
     [HA, 'promoting', { kind: 'deposed' }, 'passive'],
     [HA, 'starting', marked, 'halted'],
-    [{ ...HA, isFirstDirection: false }, 'starting', { ...removed, isPromoted: true }, 'promoted'],
+    [{ ...HA, isFirstDirection: false }, 'starting', { ...removed, ending: PROMOTED }, 'promoted'],
     [HA, 'passive', marked, 'promoted'],
+    [{}, 'starting', { ...marked, ending: rehearsingSince(1) }, 'entering-rehearsal'],
+    [HA, 'passive', { ...removed, ending: rehearsingSince(1) }, 'entering-rehearsal'],
     [{ afterPromote: true }, 'starting', marked, 'promoted'],
-    [{ afterPromote: true }, 'starting', { ...marked, isPromoted: false }, 'halted'],
+    [{ afterPromote: true }, 'starting', { ...marked, ending: undefined }, 'halted'],
     [SUSPENDED, 'starting', marked, 'promoted'],
     [{}, 'active', full, 'paused'],
     [PASSIVE, 'passive', full, 'paused'],
     [{ promotion: 'recorded' }, 'active', full, 'halted'],
     [ALLOWED, 'active', full, 'halted'],
     [HA, 'active', removed, 'halted'],
-    [HA, 'passive', { ...removed, isPromoted: true }, 'promoted'],
+    [HA, 'passive', { ...removed, ending: PROMOTED }, 'promoted'],
     [running('promoting'), 'active', removed, 'halted'],
   ])('with %j, after %s and %j, is %s', (change, role, outcome, expected) => {
     expect(nextRole(stateWith(change), role, outcome)).toBe(expected);
