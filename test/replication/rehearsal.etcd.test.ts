@@ -40,9 +40,9 @@ longTest(
     expect(await command(['promote', '--rehearsal'], 2)).toContain('add --yes');
     const started = await command([...REHEARSE, '--fence-command=/bin/false']);
     expect(started).toMatch(/clients would have waited \d.*--fence-command was not run/s);
-    expect(started).not.toContain('watch stream');
+    expect(started).toContain('0 watch streams');
     await syncer.until(isRehearsing);
-    expect(await ttl()).toBe('TTL(300');
+    expect(await ttl()).toBe(raisedTtl);
     expect((await syncer.status()).verdict).toMatchObject({
       state: 'warning',
       text: expect.stringContaining('rehearsal'),
@@ -213,8 +213,7 @@ longTest.each([[[]], [['--source=watch']], [['--prefix=k/']]])(
 
     await command(REHEARSE);
     await syncer.until(isRehearsing);
-    expect(await describeLease(restored)).toContain('TTL(200s)');
-    expect(before[0]).not.toContain('TTL(200s)');
+    expect(await describeLeases()).toEqual(before);
     await run(standby, `lease revoke ${ended}`, `put k/own v --lease=${long}`);
     await command(UNDO);
     expect(await describeLeases()).toEqual(before);

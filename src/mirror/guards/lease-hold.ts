@@ -4,6 +4,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { promotionOf } from '../../checkpoint/opening.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
@@ -106,8 +107,8 @@ export class LeaseHold {
       do {
         await pause(POLL_MS, signal);
         checkpoint = await read();
-      } while (isReplicating(checkpoint) && !isDone(checkpoint));
-      endedCleanly = isReplicating(checkpoint);
+      } while (isStandby(checkpoint) && !isDone(checkpoint));
+      endedCleanly = isStandby(checkpoint);
     });
     return endedCleanly || signal.aborted;
   }
@@ -145,7 +146,7 @@ export class LeaseHold {
    * promoted or has no checkpoint.
    */
   #adoptAll(keeper: LeaseKeeper, checkpoint: Checkpoint | undefined): boolean {
-    if (!isReplicating(checkpoint)) return false;
+    if (!isStandby(checkpoint)) return false;
     keeper.setScope(new LeaseScope(keyFilterOf(this.#options.config), checkpoint));
     for (const { id, ttl, hasKeys } of this.#leases) {
       keeper.adopt(id, ttl);
@@ -174,6 +175,7 @@ export function holdLeases(options: LeaseHoldOptions, state: ConfirmedState): Di
   return { [Symbol.dispose]: () => released.abort() };
 }
 
-function isReplicating(checkpoint: Checkpoint | undefined): checkpoint is Checkpoint {
-  return checkpoint !== undefined && checkpoint.opening === undefined;
+/** A rehearsal leaves the leases' owners at the source. */
+function isStandby(checkpoint: Checkpoint | undefined): checkpoint is Checkpoint {
+  return checkpoint !== undefined && promotionOf(checkpoint) === undefined;
 }

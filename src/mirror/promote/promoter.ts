@@ -5,9 +5,9 @@ import type { ModeContext } from '../../server/mode.ts';
 import { FINISH_REQUEST, type Promotion } from '../../server/promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import type { State } from '../../storage/state/state.ts';
+import { refuseDuringRehearsal } from '../admission.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import { rehearsalWarnings } from '../rehearsal/standby-use.ts';
-import { refuseDuringRehearsal } from '../admission.ts';
 import { type Facts, isFatalSourceError } from '../role.ts';
 import type { Source } from '../source/source.ts';
 import { checkDestinationCompaction } from './compaction-check.ts';
@@ -267,9 +267,7 @@ export class Promoter {
         const isSourceCompacted = storage.state.confirmedReader.compactRevision > 0;
         const warnings = await Promise.all([
           checkDestinationCompaction(this.#context, isSourceCompacted, signal),
-          request.rehearsal && request.dryRun
-            ? rehearsalWarnings(this.#context, destination.client)
-            : [],
+          request.rehearsal && request.dryRun ? rehearsalWarnings(this.#context, destination) : [],
         ]);
         return warnings.flat();
       },

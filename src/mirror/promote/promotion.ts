@@ -494,7 +494,7 @@ export class MirrorPromotion {
     // Each attempt records a new opening time. Clients cannot connect before one succeeds, so
     // counting TTLs from a failed attempt would revoke their leases too early.
     const open = async (): Promise<OpenedCheckpoint> => {
-      await leases.renewIfPausedTooLong();
+      if (!rehearsal) await leases.renewIfPausedTooLong();
       const witness = await grantWitness(client, ttl);
       const openedMs = performance.now();
       const updated = await store.change({
@@ -546,6 +546,8 @@ export class MirrorPromotion {
       this.#enter('writing keys once more');
       await revisions.rewriteKeys(bumpTo + missed);
     }
+    // The leases' owners stay at the source, so the raised TTLs must still cover an outage.
+    if (this.request.rehearsal) return;
     // Wait for the learner's removal before shortening any TTL. With a slow source it can
     // take long, and short leases would expire in the meantime.
     await retired();

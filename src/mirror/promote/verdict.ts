@@ -45,7 +45,7 @@ export function evaluatePromotion(
       ...lockWarnings(facts.lockKeys),
       ...changedKeyWarnings(facts, request),
       ...unappliedAuthWarnings(facts),
-      ...raisedTtlWarnings(facts, request),
+      ...(request.rehearsal ? skippedTtlWarnings : raisedTtlWarnings)(facts, request),
       ...graceWarnings(facts),
     ],
   };
@@ -237,6 +237,15 @@ function raisedTtlWarnings(
   if (seconds <= leaseLimit) return [{ text: `${restoring}, which takes about ${seconds} s` }];
   const fitting = formatCount(Math.floor((leaseLimit * rates.revisions) / REQUESTS_PER_LEASE));
   const text = `${raised}, and only about ${fitting} fit into --lease-limit (${leaseLimit} s). Restoring all would take about ${seconds} s. The rest expire later, so have their clients take new leases, or restart them`;
+  return [{ text }];
+}
+
+function skippedTtlWarnings(
+  { leasesRaised: count }: PromotionFacts,
+  { leaseLimit }: PromotionRequest,
+): PromotionIssue[] {
+  if (count === 0 || leaseLimit === 0) return [];
+  const text = `the measured time leaves out restoring the source's TTL of ${formatCountOf(count, 'lease')}, for which a real failover takes up to ${leaseLimit} s (--lease-limit): \`etcd-syncer promote --dry-run\` estimates it outside a rehearsal`;
   return [{ text }];
 }
 

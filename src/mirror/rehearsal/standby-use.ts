@@ -1,29 +1,45 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { formatCountOf } from '../../base/util/units.ts';
+import { describeLeases, describeReaders } from '../../clusters/inherited-leases/describe.ts';
 import type { Context } from '../../config/context.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { rehearsalProtection } from '../../server/status/fields/rehearsal-status.ts';
 import { reverseConfig } from '../failback/reverse-options.ts';
+import { hasRevisions } from '../guards/revisions.ts';
+import type { Destination } from '../pipeline/destination.ts';
 
-const STALE = "will see stale data and the rehearsal's writes";
+const WATCHES =
+  'open watches stay open, unless they lag. Raising the revision rewrites the keys and compacts the standby, so a watch that resumes from an earlier revision is canceled';
+const UNDO =
+  "the undo needs only the test's clients to stop. Readers stay connected, and their watches see each correction";
 
 /**
- * Says who uses the standby, and what a rehearsal leaves unprotected.
+ * Says what the standby's readers will see, and what a rehearsal leaves unprotected.
  *
- * @param client the pipeline's client of the destination
+ * @param destination the pipeline's
  */
-export async function rehearsalWarnings(context: Context, client: EtcdClient): Promise<string[]> {
-  const { source } = context.config;
-  const users = await describeUsers(context, client).catch((error: unknown) => [
-    `could not find out who uses the standby (${errorText(error)}): any client there ${STALE}`,
-  ]);
-  return [...users, ...(source === 'raft' ? [] : [rehearsalProtection(source)])];
+export async function rehearsalWarnings(
+  context: Context,
+  { client, leases }: Pick<Destination, 'client' | 'leases'>,
+): Promise<string[]> {
+  const { config } = context;
+  const watches = await countWatches(context, client).then(
+    count => formatCountOf(count, 'watch stream'),
+    (error: unknown) => `their watches could not be counted: ${errorText(error)}`,
+  );
+  return [
+    describeReaders(watches),
+    ...(hasRevisions(config.source) ? [WATCHES] : []),
+    ...describeLeases(leases.size, config.leaseTtlFloor, config),
+    UNDO,
+    ...(config.source === 'raft' ? [] : [rehearsalProtection(config.source)]),
+  ];
 }
 
 /** etcd counts streams, but not who has opened them, nor who only reads. */
-async function describeUsers(context: Context, client: EtcdClient): Promise<string[]> {
+async function countWatches(context: Context, client: EtcdClient): Promise<number> {
   const sizes = await DatabaseSizes.open({ ...context, config: reverseConfig(context.config) });
   try {
     const members = (await client.memberList()).members.map(({ ID, clientURLs, isLearner }) => ({
@@ -33,12 +49,9 @@ async function describeUsers(context: Context, client: EtcdClient): Promise<stri
     }));
     const { watches, isPartial } = await sizes.clientStreams(members);
     const others = watches - client.openWatches;
-    if (others > 0)
-      return [
-        `other clients have ${formatCountOf(others, 'watch stream')} open at the standby, and ${STALE}`,
-      ];
+    if (others > 0) return others;
     if (isPartial) throw new Error('a member has not served its metrics');
-    return [];
+    return 0;
   } finally {
     sizes.close();
   }

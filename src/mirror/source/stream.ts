@@ -28,6 +28,14 @@ export interface SourceEntries<S extends SourceEntry = SourceEntry> {
   outOfBandChanges?(): Applied | undefined;
   /** Called for an entry that changes only data that is never replicated: etcd's v2 store. */
   skipped?(): void;
+  /** For a rehearsal. Without it, the source's leases are polled at --source-endpoints. */
+  leaseEnds?(): LeaseEndReader<S>;
+}
+
+/** Is given the entries after the state in order, while none of them is applied. */
+export interface LeaseEndReader<S extends SourceEntry = SourceEntry> {
+  /** Returns the leases of the state that the entry ends. */
+  endedBy(entry: S): readonly bigint[] | Promise<readonly bigint[]>;
 }
 
 /** The events that a source emits while it is followed. */

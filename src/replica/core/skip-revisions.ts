@@ -108,6 +108,10 @@ export function txnAsRoot(txn: Uint8Array, id: bigint): Uint8Array {
   return asRoot(TXN, txn, id);
 }
 
+export function leaseCheckpointAsRoot(request: Uint8Array, id: bigint): Uint8Array {
+  return asRoot(LEASE_CHECKPOINT, request, id);
+}
+
 function asRoot(field: number, body: Uint8Array, id: bigint): Uint8Array {
   const header = new Writer()
     .int64Field(1, id)
@@ -122,6 +126,7 @@ const DELETE = 5;
 const TXN = 6;
 const COMPACTION = 7;
 const ALARM = 10;
+const LEASE_CHECKPOINT = 11;
 /** AlarmRequest.AlarmAction and AlarmType. */
 const DEACTIVATE = 2;
 const NO_SPACE = 1;

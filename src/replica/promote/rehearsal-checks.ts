@@ -1,8 +1,12 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { diskSpaceShortage } from '../../base/util/files.ts';
+import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
+import { describeLeases, describeReaders } from '../../clusters/inherited-leases/describe.ts';
 import type { Context } from '../../config/context.ts';
+import { leaseIds } from '../../etcd/client/leases.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
+import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
 import { countWatchers } from '../peer/client-ports.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import { RECENT_WRITE_MS } from './source-use.ts';
@@ -27,9 +31,19 @@ export async function checkRehearsal(context: Context, session: ReplicaSession):
     throw refused(`the rehearsal could not be undone, because ${errorText(error)}`);
   });
   const watchers = await countWatchers(clients.all.map(({ port }) => port));
+  const { client } = required(clients.all[0], "a member's client");
+  const { config } = context;
+  // The standby has the source's users, and may be configured by its peer URLs alone.
+  const access = {
+    ...config,
+    destUser: client.user,
+    destEndpoints: config.destEndpoints.length > 0 ? config.destEndpoints : [client.endpoint],
+  };
   return [
-    watchers > 0 &&
-      `clients have ${formatCountOf(watchers, 'watcher')} at the standby. They will see stale data and the rehearsal's writes, and must stop before it can be undone`,
+    describeReaders(formatCountOf(watchers, 'watcher')),
+    'as in a failover, the standby is compacted, and its open watches are canceled unless --keep-watches is given. A reader that does not list again keeps its last view',
+    ...describeLeases((await leaseIds(client)).length, EXTENDED_TTL_SECONDS, access),
+    "the undo lowers the standby's revision, so every client that watches it must disconnect first, including each grpc-proxy. Restart them afterwards, proxies first, and any other reader that remembers a revision",
     session.forwardsWrites &&
       'writes to the standby will no longer be forwarded, and are discarded when the rehearsal ends',
   ].filter(text => text !== false);

@@ -4,7 +4,7 @@ import type { SourceEntry } from '../../base/model/position.ts';
 import { placeholderEntry } from '../../etcd/wire/entry-id.ts';
 import { changesOf, changesOfBatch } from './changes.ts';
 import type { NodeBatch } from './history.ts';
-import { keyOf } from './keys.ts';
+import { keyOf, leaseOf } from './keys.ts';
 import type { Transaction } from './transaction.ts';
 
 /** Approximate memory overhead of an entry, or of a node in a batch, on top of paths and values. */
@@ -16,6 +16,10 @@ export interface ZooKeeperEntry extends SourceEntry {
   readonly bytes: number;
   /** The keys that clients write in it. */
   readonly writtenKeys: readonly ByteString[];
+  /** From an observer: the lease of the session that it closes. */
+  readonly closedLease?: bigint | undefined;
+  /** From a client: the lease of each changed key, or 0 if it has none or is deleted. */
+  readonly leasesByKey?: readonly (readonly [ByteString, bigint])[];
   changes(before: StateReader): Applied;
 }
 
@@ -51,6 +55,11 @@ export class TransactionEntry implements ZooKeeperEntry {
     return this.#transaction.operations.map(({ path }) => keyOf(path));
   }
 
+  get closedLease(): bigint | undefined {
+    const { closes, session } = this.#transaction;
+    return closes && leaseOf(session);
+  }
+
   changes(before: StateReader): Applied {
     return changesOf(this.#transaction, before);
   }
@@ -78,6 +87,10 @@ export class NodeBatchEntry implements ZooKeeperEntry {
 
   get writtenKeys(): readonly ByteString[] {
     return [...this.#batch.nodes.keys()];
+  }
+
+  get leasesByKey(): readonly (readonly [ByteString, bigint])[] {
+    return [...this.#batch.nodes].map(([key, node]) => [key, node ? leaseOf(node.owner) : 0n]);
   }
 
   changes(before: StateReader): Applied {

@@ -35,6 +35,7 @@ import { ZooKeeperEntryQueue } from './entry-queue.ts';
 import { NO_LEARNER_TEXT } from './offline-source.ts';
 import { PingProgress } from './ping-progress.ts';
 import type { Port } from './port.ts';
+import { sessionEnds } from './session-ends.ts';
 import type { EnsembleSnapshotIntakeOptions } from './snapshot-intake.ts';
 
 /** Maximum number of entries that the apply loop reads at a time. */
@@ -125,6 +126,7 @@ export class ZooKeeperSource implements SourceStream {
     this.entries = {
       read: async (from, to) => queue.read(from, to, MAX_READ_ENTRIES),
       decide: entry => decide(entry, state),
+      leaseEnds: () => sessionEnds(state),
     };
     this.#backlog = {
       durableIndex: 0,

@@ -1,5 +1,6 @@
 import type { Configuration } from '../../../base/model/configuration.ts';
-import { formatSeconds } from '../../../base/util/units.ts';
+import { formatCountOf, formatSeconds } from '../../../base/util/units.ts';
+import type { InheritedLeasesStatus } from '../../../clusters/inherited-leases/inherited-leases.ts';
 import type { SavedData } from './switchover-status.ts';
 
 /** The rehearsal that is in progress, or else the last one. */
@@ -10,6 +11,8 @@ export interface RehearsalStatus {
   readonly failover_seconds?: number | undefined;
   /** Absent while it is in progress. */
   readonly ended_at?: string | undefined;
+  /** While it is in progress: the leases that the standby has from the source. */
+  readonly leases?: InheritedLeasesStatus | undefined;
   /** Replica mode: true while this instance has no snapshot of the source to fail over from. */
   readonly lacks_base?: boolean | undefined;
   /** What the operator has to repair before `promote --undo` can work, with the remedy. */
@@ -61,7 +64,9 @@ export function describeRehearsal(rehearsal: RehearsalStatus): string {
     seconds === undefined
       ? 'interrupted before the standby was ready for clients'
       : `making the standby writable took ${formatSeconds(seconds)}`;
-  return `${ended_at === undefined ? 'in progress since' : 'last at'} ${started_at}; ${result}`;
+  const kept = rehearsal.leases?.kept;
+  const leases = kept ? `; keeping ${formatCountOf(kept, 'lease')} of the source alive` : '';
+  return `${ended_at === undefined ? 'in progress since' : 'last at'} ${started_at}; ${result}${leases}`;
 }
 
 /** Says what a real failover would have of the source's writes during a rehearsal. */

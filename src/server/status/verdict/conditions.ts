@@ -150,7 +150,9 @@ function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
 function checkRehearsingStandby(status: Status): ReturnType<Check> {
   const { failover } = status;
   if (failover?.answer === 'unknown') return [unknown(failover.reason)];
-  return [findRefusal(status) ?? met('a failover could end the rehearsal')];
+  const problem = status.rehearsal?.leases?.problem;
+  const leases = problem === undefined ? undefined : unmet(problem);
+  return [findRefusal(status) ?? leases ?? met('a failover could end the rehearsal')];
 }
 
 function findRefusal({ failover }: Status): Finding | undefined {

@@ -70,6 +70,15 @@ export function assessRehearsal(
       detail: `${text}. ${capitalize(rehearsalProtection(configurationIn(status)))}.`,
       action: 'Correct that, and confirm with `etcd-syncer promote --undo --dry-run`.',
     };
+  const leaseProblem = status.rehearsal?.leases?.problem;
+  if (leaseProblem !== undefined)
+    return {
+      kind: 'rehearsal leases',
+      state: 'warning',
+      text: "The standby's registrations may expire, or outlast the source's",
+      detail: `${capitalize(leaseProblem)}. ${text}.`,
+      action: 'Repair that, or end the rehearsal with `etcd-syncer promote --undo`.',
+    };
   const state =
     failover_seconds === undefined
       ? 'Its failover was interrupted, so the standby is not ready for clients'

@@ -2,8 +2,9 @@ import { applyInTurns } from '../../../apply/apply-in-turns.ts';
 import type { SourceProfile } from '../../../apply/types.ts';
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Applied } from '../../../base/model/changes.ts';
-import type { Entry } from '../../../etcd/wire/types.ts';
-import type { SourceEntries } from '../../../mirror/source/stream.ts';
+import { decodePayload } from '../../../etcd/wire/internal-raft-request.ts';
+import { type Entry, EntryType } from '../../../etcd/wire/types.ts';
+import type { LeaseEndReader, SourceEntries } from '../../../mirror/source/stream.ts';
 import type { SegmentedLog } from '../../../storage/log/segmented-log.ts';
 import type { State } from '../../../storage/state/state.ts';
 import type { AmbiguityResolver } from './ambiguity-resolver.ts';
@@ -52,6 +53,20 @@ export class RaftEntries implements SourceEntries<Entry> {
     return result instanceof Promise
       ? result.then(applied => this.#settleIfAmbiguous(entry, applied))
       : this.#settleIfAmbiguous(entry, result);
+  }
+
+  /** The log also has the revokes that the source refused, so each is evaluated. */
+  leaseEnds(): LeaseEndReader<Entry> {
+    const { state, profile } = this.#options;
+    return {
+      endedBy: async entry => {
+        if (entry.type !== EntryType.Normal) return [];
+        const payload = decodePayload(entry.data, { v2Requests: true });
+        if (payload.kind !== 'v3' || payload.request.kind !== 'lease-revoke') return [];
+        const { changes } = await applyInTurns(entry, state, profile());
+        return changes.flatMap(change => (change.kind === 'lease-revoke' ? change.id : []));
+      },
+    };
   }
 
   #settleIfAmbiguous(entry: Entry, applied: Applied): Applied | Promise<Applied> {

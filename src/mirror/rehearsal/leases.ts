@@ -1,0 +1,98 @@
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { startRepeating } from '../../base/util/pause.ts';
+import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { isRehearsing } from '../../checkpoint/opening.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
+import {
+  InheritedLeases,
+  type InheritedLeasesStatus,
+  type RehearsalProof,
+} from '../../clusters/inherited-leases/inherited-leases.ts';
+import { pollSource } from '../../clusters/inherited-leases/poll-source.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { leaseKeys } from '../../etcd/client/leases.ts';
+import { readSnapshotLeases } from '../../storage/snapshot/snapshot-leases.ts';
+import type { Pipeline } from '../pipeline/pipeline.ts';
+import { LeaseScope } from '../writer/leases/lease-scope.ts';
+import { scanBacklog } from './ended-leases.ts';
+
+const DEADLINE_MS = 5_000;
+
+/** Keeps the inherited leases while a pipeline only receives. They are those in its state, which stands still. */
+export class RehearsalLeases implements AsyncDisposable {
+  readonly #context: Context;
+  readonly #pipeline: Pipeline;
+  readonly #running: AsyncDisposable;
+  #leases: InheritedLeases | undefined;
+  #checkpoint: Checkpoint | undefined;
+
+  constructor(context: Context, pipeline: Pipeline) {
+    this.#context = context;
+    this.#pipeline = pipeline;
+    this.#running = startRepeating(signal => this.#run(signal), 0);
+  }
+
+  get status(): InheritedLeasesStatus | undefined {
+    return this.#leases?.status;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#running[Symbol.asyncDispose]();
+    this.#leases = undefined;
+  }
+
+  async #run(signal: AbortSignal): Promise<void> {
+    const pipeline = this.#pipeline;
+    const { entries, identity } = pipeline.source;
+    const reader = entries.leaseEnds?.();
+    let source: EtcdClient | undefined;
+    const connectToSource = async (): Promise<EtcdClient> =>
+      (source ??= await sourceCluster(this.#context).connect({ clusterId: identity.clusterId }));
+    const reading = AbortSignal.any([signal, pipeline.endSignal]);
+    this.#leases = new InheritedLeases({
+      connect: async () => {
+        const client = await destinationCluster(this.#context).connect({ deadlineMs: DEADLINE_MS });
+        return { client, [Symbol.dispose]: () => client.close() };
+      },
+      list: () => this.#list(),
+      findEnded: reader ? scanBacklog(pipeline, reader, reading) : pollSource(connectToSource),
+      prove: client => this.#prove(client),
+      mayRevoke: (client, id) => this.#mayRevoke(client, id),
+      isSuspended: () => reading.aborted,
+      logger: this.#context.logger,
+    });
+    await this.#leases.run(signal);
+    source?.close();
+  }
+
+  get #scope(): LeaseScope {
+    return new LeaseScope(this.#pipeline.destination.filter, this.#checkpoint);
+  }
+
+  async #list(): Promise<Iterable<bigint> | undefined> {
+    const { state, snapshots } = this.#pipeline.storage;
+    if (state.confirmed.index > 0)
+      return this.#scope.neededLeases(state.confirmedReader).map(([id]) => id);
+    // A new data directory has no state until the rehearsal ends.
+    const snapshot = snapshots.find();
+    return snapshot && (await readSnapshotLeases(snapshot)).keys();
+  }
+
+  async #prove(client: EtcdClient): Promise<RehearsalProof> {
+    const prefix = utf8ToByteString(this.#context.config.checkpointPrefix);
+    const key = checkpointKey(prefix, this.#pipeline.source.identity.clusterId);
+    const { checkpoint } = await readCheckpoint(client, key);
+    if (checkpoint === undefined) return 'unproven';
+    this.#checkpoint = checkpoint;
+    return isRehearsing(checkpoint) ? 'proven' : 'over';
+  }
+
+  async #mayRevoke(client: EtcdClient, id: bigint): Promise<boolean> {
+    const scope = this.#scope;
+    if (!scope.isShared) return true;
+    const keys = await leaseKeys(client, id);
+    return keys !== undefined && scope.maySettle(keys, this.#pipeline.storage.state);
+  }
+}

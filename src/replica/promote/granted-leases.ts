@@ -1,0 +1,22 @@
+import { requestsAfter } from '../../learner/node/late-writes.ts';
+import type { Storage } from '../../storage/data-dir/storage.ts';
+import { readSnapshotLeases } from '../../storage/snapshot/snapshot-leases.ts';
+
+/**
+ * Returns the TTLs of the leases in a rehearsal's base, and of those that the source has granted
+ * since; undefined without a base. Some may have ended: the log does not show if a revoke succeeded.
+ */
+export async function readGrantedLeases(
+  { snapshots, log }: Pick<Storage, 'snapshots' | 'log'>,
+  isWanted: (id: bigint) => boolean = () => true,
+): Promise<ReadonlyMap<bigint, number> | undefined> {
+  const base = snapshots.find();
+  if (base === undefined) return undefined;
+  const ttls = new Map([...(await readSnapshotLeases(base))].filter(([id]) => isWanted(id)));
+  const from = Math.max(base.position.index, log.base.index);
+  for await (const request of requestsAfter(log, from, log.lastIndex, [])) {
+    if (request.kind === 'lease-grant' && isWanted(request.id))
+      ttls.set(request.id, Number(request.ttl));
+  }
+  return ttls;
+}
