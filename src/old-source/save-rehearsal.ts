@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorText, toSyncerError } from '../base/errors/errors.ts';
@@ -33,7 +34,12 @@ export async function saveRehearsal(
     const reserveBytes = reserveFor(Number(dbSize ?? 0));
     return await orAborted(saveChanges({ ...options, reserveBytes, signal }), signal);
   } catch (error) {
-    await rm(folder, { recursive: true, force: true, maxRetries: 3 });
+    await rm(folder, { recursive: true, force: true, maxRetries: 3 }).catch(cause =>
+      policy.logger.warn(
+        { folder, reason: errorText(cause) },
+        'could not remove an unfinished copy',
+      ),
+    );
     options.signal.throwIfAborted();
     const unsaved = errorText(error);
     const lacksRoom = toSyncerError(error).code === 'SNAPSHOT_WRITE' || DISK_FULL.test(unsaved);
@@ -45,6 +51,8 @@ export async function saveRehearsal(
 
 /** For the plan of an undo: says if `dir` has no room for a database of that size. */
 export async function saveWarnings(dir: string, databaseBytes: number): Promise<string[]> {
+  // On another host than the service's, the save creates it.
+  if (!existsSync(dir)) return [];
   const shortage = await diskSpaceShortage(dir, databaseBytes, reserveFor(databaseBytes));
   if (shortage === undefined) return [];
   return [`the rehearsal's writes will be discarded without a copy: ${dir} has ${shortage}`];

@@ -1,8 +1,10 @@
-import { mkdir, open, rename, rm } from 'node:fs/promises';
+import { mkdir, open, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import * as z from 'zod';
 import { SyncerError } from '../base/errors/errors.ts';
 import { replaceFile, syncDirectory } from '../base/util/files.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
+import { decodeJson, NATURAL } from '../base/util/stored-json.ts';
 import type { Config } from '../config/options.ts';
 import type { DatabaseSizes } from '../download/database-sizes.ts';
 import { saveSnapshot } from '../download/save-snapshot.ts';
@@ -20,6 +22,13 @@ import { Journal } from './journal.ts';
 /** The format of summary.json and changes.jsonl. */
 const FORMAT = 1;
 const STALLED_MS = 30_000;
+
+const SUMMARY = z.object({
+  common_revision: NATURAL,
+  revision: NATURAL,
+  changes: NATURAL,
+  compacted_revision: NATURAL.optional(),
+});
 
 export interface SaveOptions {
   /** Of the direction that the promotion ended. */
@@ -53,6 +62,13 @@ export function saveOldSource({ promoted, ...options }: SaveOptions): Promise<Sa
 /** Like `saveOldSource`, without a second cluster to compare with. */
 export function saveChanges(options: Omit<SaveOptions, 'promoted'>): Promise<SavedChanges> {
   return save(options, async () => ({}));
+}
+
+/** Returns undefined unless the folder holds a finished save that can be read. */
+export async function readSavedChanges(folder: string): Promise<SavedChanges | undefined> {
+  const bytes = await readFile(join(folder, 'summary.json')).catch(() => undefined);
+  const summary = bytes && decodeJson(SUMMARY, bytes);
+  return summary && { folder, ...summary };
 }
 
 async function save<Comparison extends object>(

@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
+import { isRehearsing } from '../../checkpoint/opening.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import {
@@ -9,29 +10,27 @@ import {
   readClusterCheckpoints,
 } from '../../checkpoint/upstream.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
+import { findObjection } from '../../clusters/overwrite/guard.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { quote } from '../../etcd/wire/describe.ts';
+import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { Source } from '../source/source.ts';
-import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
+import { findRehearsal, type PromotedStandby, passGuard, readEvidence } from './evidence.ts';
+import { type Damage, FULL_STANDBY_WARNING, inspectDamage } from './inspect.ts';
+import { saveForUndo } from './own-writes.ts';
 import { type AuthNames, readAuthNames } from './record.ts';
-import {
-  findAddedNames,
-  namesBeforeRehearsal,
-  type PromotedStandby,
-  saveOwnWrites,
-  takeBack,
-} from './take-back.ts';
+import { findAddedNames, namesBeforeRehearsal, takeBack } from './take-back.ts';
 
 const NAMES_SHOWN = 10;
 
 export interface MirrorUndo {
   readonly plan: UndoPlan;
-  /** Saves the standby's writes, and takes the promotion back. */
-  carryOut(): ReturnType<typeof saveOwnWrites>;
+  /** Saves the standby's writes, and takes the promotion back. Confirm an `unproven` plan first. */
+  carryOut(): Promise<SaveOutcome>;
 }
 
 /**
@@ -50,7 +49,17 @@ export async function planUndo(
   const destination = await readClusterCheckpoints(client, context.config.checkpointPrefix);
   const checkpoint = await findOwn(context, client, destination);
   if (checkpoint === undefined) return undefined;
-  const standby = { context, client, checkpoint, signal };
+  const standbyId = destination.clusterId.toString(16);
+  const found = await readEvidence({ context, client, checkpoint, signal });
+  const isUnproven =
+    isRehearsing(checkpoint) && found && findObjection(found.evidence)?.kind === 'unproven';
+  const standby = {
+    context,
+    client,
+    checkpoint,
+    signal,
+    confirmedId: isUnproven ? standbyId : undefined,
+  };
   const { kind, atMs } = checkpoint.opening;
   const isRehearsal = kind === 'rehearsing';
   const blockers: string[] = [];
@@ -63,9 +72,12 @@ export async function planUndo(
   );
   const isRoot = (await unlessDenied(client.requireRoot().then(() => true))) === true;
   if (!isRoot) blockers.push("saving the standby's writes needs the root role for --dest-user");
+  const damage = isRoot && isRehearsal ? await inspectDamage(standby) : undefined;
+  if (damage?.blocker !== undefined) blockers.push(damage.blocker.message);
   const known = isRehearsal ? await namesBeforeRehearsal(standby) : sourceNames;
   const added = isRoot ? await findAddedNames(standby, known) : { users: [], roles: [] };
   const warnings = [
+    ...(damage ? await describeDamage(standby, damage) : []),
     ...describeNames('user', added.users),
     ...describeNames('role', added.roles),
     checkpoint.keepsForeign === true &&
@@ -80,18 +92,14 @@ export async function planUndo(
       rehearsal: isRehearsal,
       promoted_at: new Date(atMs).toISOString(),
       source_cluster_id: checkpoint.clusterId.toString(16),
-      standby_cluster_id: destination.clusterId.toString(16),
+      standby_cluster_id: standbyId,
+      ...(isUnproven && { unproven: true }),
       blockers,
       warnings: warnings.filter(each => each !== false),
     },
     async carryOut() {
-      const saved = await saveOwnWrites(standby);
-      const position = { clusterId: checkpoint.clusterId, savedRevision: saved.revision };
-      const key = await new UnsavedWrites(client, keyFilterOf(config), position).find();
-      if (key !== undefined) {
-        const text = `clients are still writing to the standby (${quote(key)}): stop them, and repeat the command`;
-        throw new SyncerError('FAILBACK_UNSAVED_WRITES', text);
-      }
+      await passGuard(standby);
+      const saved = await saveForUndo(standby);
       signal.throwIfAborted();
       await takeBack(standby, added);
       return saved;
@@ -99,17 +107,34 @@ export async function planUndo(
   };
 }
 
+async function describeDamage(
+  { context, client, confirmedId }: PromotedStandby,
+  { blocker, isFull }: Damage,
+): Promise<string[]> {
+  const { dbSize } = await client.status();
+  return [
+    confirmedId !== undefined &&
+      `the standby does not prove that it is still in the rehearsal: if only the test has used it, add --cluster-id=${confirmedId}`,
+    isFull && blocker === undefined && FULL_STANDBY_WARNING,
+    ...(await saveWarnings(context.config.dataDir.path, Number(dbSize))),
+  ].filter(each => each !== false);
+}
+
 async function findOwn(
-  { config }: Context,
+  context: Context,
   client: EtcdClient,
   { clusterId, checkpoints }: ClusterCheckpoints,
 ): Promise<OpenedCheckpoint | undefined> {
+  const { config } = context;
   const [sourceId, filter] = [await config.dataDir.clusterId(), filterHash(keyFilterOf(config))];
   const [own, another] = checkpoints.filter(
     each => (sourceId ?? each.clusterId) === each.clusterId && (each.filter ?? filter) === filter,
   );
   if (own !== undefined && another === undefined)
     return own.opening === undefined ? undefined : (own as OpenedCheckpoint);
+  const recorded =
+    sourceId === undefined ? undefined : await findRehearsal(context, client, sourceId);
+  if (recorded !== undefined && (recorded.filter ?? filter) === filter) return recorded;
   if (own === undefined) refuseReplacedDestination(client, clusterId);
   const text = `the destination has ${own ? 'several checkpoints' : 'no readable checkpoint'} for these options: pass the --config and --data-dir of \`run\`, and finish any \`promote --standby-only\``;
   throw new SyncerError('DEST_CHECKPOINT_LOST', text);

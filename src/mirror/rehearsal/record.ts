@@ -5,6 +5,7 @@ import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { PromotionRecordStore } from '../promote/promotion-record-store.ts';
+import { RehearsalMarker } from './marker.ts';
 
 /* The key CHECKPOINT/rehearsal describes the last rehearsal, for every instance and after it has ended. */
 
@@ -59,6 +60,7 @@ export async function recordRehearsal(
   const write = (record: RehearsalRecord): Promise<unknown> =>
     retry(() => client.put({ key, value: encodeRehearsal(record) }));
   await write(started);
+  await retry(() => new RehearsalMarker(client, store.key).set(started.started_ms));
   await write({ ...started, failover_ms: Math.round(1_000 * (await open())) });
 }
 

@@ -1,44 +1,37 @@
-import { mkdir, rm } from 'node:fs/promises';
-import { resolve } from 'node:path';
-import { errorText } from '../../base/errors/errors.ts';
 import { type ByteString, prefixEnd, utf8ToByteString } from '../../base/model/bytes.ts';
-import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint, OpenedCheckpoint } from '../../checkpoint/types.ts';
+import { retry } from '../../base/util/retry.ts';
+import { encodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
-import { guardOverwrite } from '../../clusters/overwrite/guard.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
-import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { readHeader } from '../../etcd/client/header.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
-import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
-import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
-import { reverseConfig } from '../failback/reverse-options.ts';
+import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
+import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 import { copyToSource, recordOfUndo } from './announce-undo.ts';
+import { keyOf, type PromotedStandby, passGuard, readEvidence } from './evidence.ts';
+import { inspectDamage } from './inspect.ts';
+import { localRehearsal } from './local-record.ts';
+import { makeRoom } from './make-room.ts';
+import { RehearsalMarker } from './marker.ts';
+import { saveForFailover } from './own-writes.ts';
 import {
   type AuthNames,
   encodeRehearsal,
   readAuthNames,
   readRehearsal,
   rehearsalKey,
+  type RehearsalRecord,
 } from './record.ts';
 
 /** The `writer` of a checkpoint from the moment a promotion is taken back until it is claimed. */
 export const UNDO_WRITER = 'undo';
+const RETRY_MS = 2_000;
 const NO_NAMES: AuthNames = { users: [], roles: [] };
-
-/** A standby that was promoted, in earnest or for a rehearsal. */
-export interface PromotedStandby {
-  readonly context: Context;
-  readonly client: EtcdClient;
-  readonly checkpoint: OpenedCheckpoint;
-  readonly signal: AbortSignal;
-}
 
 /** The checkpoint from which replication continues, once it has compared all keys with its state. */
 export function withoutPromotion(checkpoint: Checkpoint): Checkpoint {
@@ -50,49 +43,45 @@ export function withoutPromotion(checkpoint: Checkpoint): Checkpoint {
   };
 }
 
-/** Ends a rehearsal for a real failover, which waits neither for its clients nor for a backup to succeed. */
+/**
+ * Ends a rehearsal for a real failover, which waits neither for its clients nor for a backup to
+ * succeed. It waits for a standby that is down, and throws if only the operator can help.
+ */
 export async function discardRehearsal(standby: PromotedStandby): Promise<void> {
   const { context, signal } = standby;
   const { logger } = context;
-  try {
-    const { folder, changes } = await saveOwnWrites(standby);
-    logger.warn({ folder, changes }, "saved the rehearsal's writes, which a failover discards");
-  } catch (error) {
-    signal.throwIfAborted();
-    logger.warn({ reason: errorText(error) }, "could not save the rehearsal's writes");
-  }
-  await takeBack(standby, await findAddedNames(standby, await namesBeforeRehearsal(standby)));
-}
-
-/** Saves a snapshot of the standby, and its changes since clients could write, as a failback would. */
-export async function saveOwnWrites(standby: PromotedStandby): Promise<SavedChanges> {
-  const { context, client, checkpoint, signal } = standby;
-  const { dataDir, checkpointPrefix } = context.config;
-  const { revision } = await readHeader(client, utf8ToByteString(checkpointPrefix));
-  const { openMs, openRevision = 0 } = checkpoint.opening;
-  await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
-  const folder = resolve(dataDir.failbackFolder(new Date()));
-  try {
-    return await saveChanges({
-      config: reverseConfig(context.config),
-      from: { client, name: 'the standby', revision },
-      policy: transferPolicyOf(context),
-      folder,
-      commonRevision: openMs === undefined ? revision : openRevision,
-      signal,
-    });
-  } catch (error) {
-    await rm(folder, { recursive: true, force: true });
-    throw error;
-  }
+  let saved: SaveOutcome | undefined;
+  const attempt = async (): Promise<void> => {
+    if ((await readEvidence(standby)) === undefined) return;
+    const { blocker } = await inspectDamage(standby);
+    if (blocker !== undefined) throw blocker;
+    saved ??= await saveForFailover(standby);
+    await takeBack(standby, await findAddedNames(standby, await namesBeforeRehearsal(standby)));
+    logger.warn(saved, "discarded the rehearsal's writes for a failover");
+  };
+  await retry(attempt, {
+    logger,
+    signal,
+    what: 'end the rehearsal',
+    maxDelayMs: RETRY_MS,
+    isPermanent: ({ code }) => code !== 'DEST_UNREACHABLE',
+  });
 }
 
 /** Returns undefined unless the standby is in a rehearsal that has recorded them. */
 export async function namesBeforeRehearsal(
   standby: PromotedStandby,
 ): Promise<AuthNames | undefined> {
-  const record = await readRehearsal(standby.client, keyOf(standby));
-  return record?.started_ms === standby.checkpoint.opening.atMs ? record.auth : undefined;
+  return (await findRecord(standby))?.auth;
+}
+
+/** Returns this rehearsal's record, from the data directory if the test has destroyed the key. */
+async function findRecord(standby: PromotedStandby): Promise<RehearsalRecord | undefined> {
+  const { atMs } = standby.checkpoint.opening;
+  const stored = await readRehearsal(standby.client, keyOf(standby));
+  if (stored?.started_ms === atMs) return stored;
+  const local = await localRehearsal(standby.context.config.dataDir).read();
+  return local?.record.started_ms === atMs ? local.record : undefined;
 }
 
 /**
@@ -106,7 +95,7 @@ export async function findAddedNames(
   const isSoleWriter = ownershipOf(keyFilterOf(config), checkpoint).leases;
   if (known === undefined || !isSoleWriter || config.auth === 'skip') return NO_NAMES;
   const { checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
-  if (checkpoints.length > 1) return NO_NAMES;
+  if (checkpoints.some(({ clusterId }) => clusterId !== checkpoint.clusterId)) return NO_NAMES;
   const kept = ['root', config.destUser?.split(':')[0] ?? '', ...config.destKeepUsers];
   const keptUsers = new Set([...known.users, ...kept.map(utf8ToByteString)]);
   const keptRoles = new Set([...known.roles, 'root']);
@@ -124,55 +113,58 @@ export async function findAddedNames(
  * has been replaced by another.
  */
 export async function takeBack(standby: PromotedStandby, added: AuthNames): Promise<void> {
-  const { client, checkpoint: planned } = standby;
-  const key = keyOf(standby);
-  if ((await readIfPromoted(standby)) === undefined) return;
+  const { client, checkpoint } = standby;
+  const isRehearsal = checkpoint.opening.kind === 'rehearsing';
+  if (isRehearsal) await makeRoom(standby);
+  if ((await passGuard(standby)) === undefined) return;
   for (const name of added.users) await deleteNamed(client, 'UserDelete', name);
   for (const name of added.roles) await deleteNamed(client, 'RoleDelete', name);
-  for (;;) {
-    const found = await readIfPromoted(standby);
+  for (let { confirmedId } = standby; ; standby.signal.throwIfAborted()) {
+    const found = await passGuard({ ...standby, confirmedId });
     if (found === undefined) return;
-    const { checkpoint, version } = found;
     const txn = new Writer(1024);
-    writeVersionCompare(txn, key, version);
-    writePutOp(txn, key, encodeCheckpoint(withoutPromotion(checkpoint)), 0n);
-    // A later promotion must not finish this one's work on leases.
-    const notes = `${key}/unbound/` as ByteString;
-    writeDeleteOp(txn, notes, prefixEnd(notes) ?? notes);
-    const { atMs: started_ms, kind } = planned.opening;
-    const isRehearsal = kind === 'rehearsing';
+    writeModCompare(txn, keyOf(standby), found.modRevision);
+    if (found.checkpoint === undefined) {
+      // If this process dies after it has removed the marker, this key is the proof.
+      writePutOp(txn, keyOf(standby), encodeCheckpoint(checkpoint), 0n);
+      await client.txn(txn.finish());
+      continue;
+    }
     if (isRehearsal) {
-      const record = await readRehearsal(client, key);
-      const failover_ms = record?.started_ms === started_ms ? record.failover_ms : undefined;
-      const ended = encodeRehearsal({ started_ms, failover_ms, ended_ms: Date.now() });
-      writePutOp(txn, rehearsalKey(key), ended, 0n);
+      await new RehearsalMarker(client, keyOf(standby)).remove();
+      // The test may still be deleting keys.
+      confirmedId = found.standbyId.toString(16);
     }
-    const { context } = standby;
-    const primary = isRehearsal ? undefined : await recordOfUndo(context, client, planned);
-    if (primary !== undefined) {
-      const recordKey = primaryKey(context.config.checkpointPrefix, primary);
-      writePutOp(txn, recordKey, encodePrimaryRecord(primary), 0n);
-    }
-    if ((await client.txn(txn.finish())).succeeded)
-      return primary && (await copyToSource(context, primary));
+    if (await replaceRecord(standby, found.checkpoint, txn)) return;
   }
 }
 
-/** Passes the guard, and returns the checkpoint that did; undefined if it has no promotion any more. */
-async function readIfPromoted(
+/** Completes and sends a transaction that has its compare. Returns false if that fails. */
+async function replaceRecord(
   standby: PromotedStandby,
-): Promise<{ checkpoint: Checkpoint; version: number } | undefined> {
-  const { atMs, kind } = standby.checkpoint.opening;
-  const { checkpoint, version } = await readCheckpoint(standby.client, keyOf(standby));
-  const found = checkpoint?.opening;
-  if (checkpoint !== undefined && found === undefined) return undefined;
-  const isSame = found?.atMs === atMs && found.kind === kind;
-  const other = found?.kind === 'rehearsing' ? 'other-rehearsal' : 'other-promotion';
-  guardOverwrite(
-    { kind: 'undo', isRehearsal: kind === 'rehearsing', mark: found && (isSame ? 'same' : other) },
-    'PROMOTE_UNDER_WAY',
-  );
-  return checkpoint && { checkpoint, version };
+  stored: Checkpoint,
+  txn: Writer,
+): Promise<boolean> {
+  const { context, client, checkpoint: planned } = standby;
+  const key = keyOf(standby);
+  writePutOp(txn, key, encodeCheckpoint(withoutPromotion(stored)), 0n);
+  // A later promotion must not finish this one's work on leases.
+  const notes = `${key}/unbound/` as ByteString;
+  writeDeleteOp(txn, notes, prefixEnd(notes) ?? notes);
+  const { atMs: started_ms, kind } = planned.opening;
+  if (kind === 'rehearsing') {
+    const { failover_ms } = (await findRecord(standby)) ?? {};
+    const ended = encodeRehearsal({ started_ms, failover_ms, ended_ms: Date.now() });
+    writePutOp(txn, rehearsalKey(key), ended, 0n);
+  }
+  const primary = kind === 'promoted' ? await recordOfUndo(context, client, planned) : undefined;
+  if (primary !== undefined) {
+    const recordKey = primaryKey(context.config.checkpointPrefix, primary);
+    writePutOp(txn, recordKey, encodePrimaryRecord(primary), 0n);
+  }
+  if (!(await client.txn(txn.finish())).succeeded) return false;
+  if (primary !== undefined) await copyToSource(context, primary);
+  return true;
 }
 
 async function deleteNamed(client: EtcdClient, method: string, name: ByteString): Promise<void> {
@@ -181,8 +173,4 @@ async function deleteNamed(client: EtcdClient, method: string, name: ByteString)
   } catch (error) {
     if (!isEtcdError(error, 'name not found')) throw error;
   }
-}
-
-function keyOf({ context, checkpoint }: PromotedStandby): ByteString {
-  return checkpointKey(utf8ToByteString(context.config.checkpointPrefix), checkpoint.clusterId);
 }

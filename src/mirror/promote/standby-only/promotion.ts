@@ -22,6 +22,7 @@ import {
 import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
 import { leaderKey } from '../../ha/leader-key.ts';
+import { RehearsalMarker } from '../../rehearsal/marker.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
 import { announcePrimary } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
@@ -270,6 +271,8 @@ export class StandbyOnlyPromotion {
     const checkpoint = required(this.#record.checkpoint, 'the checkpoint');
     const opening = required(promotionOf(checkpoint), 'the promotion record');
     using data = this.#data(client, signal);
+    const marker = new RehearsalMarker(client, this.#record.key);
+    await this.#retry("remove a rehearsal's marker", () => marker.remove(), signal);
     await data.restorer.recover();
     const leases = (await data.listLeases()).filter(id => id !== leaseId);
     if (opening.bumpTo !== undefined) {

@@ -1,0 +1,134 @@
+import * as z from 'zod';
+import { SyncerError } from '../../base/errors/errors.ts';
+import {
+  type ByteString,
+  EMPTY_BYTES,
+  fromByteString,
+  utf8ToByteString,
+} from '../../base/model/bytes.ts';
+import { decodeJson } from '../../base/util/stored-json.ts';
+import {
+  checkpointKey,
+  STANDBY_ONLY_FORMAT_VERSION,
+  tryDecodeCheckpoint,
+} from '../../checkpoint/checkpoint.ts';
+import { isRehearsing } from '../../checkpoint/opening.ts';
+import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
+import type {
+  Checkpoint,
+  OpenedCheckpoint,
+  Opening,
+  RehearsalCheckpoint,
+} from '../../checkpoint/types.ts';
+import type { UndoEvidence } from '../../clusters/overwrite/evidence.ts';
+import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { PrimaryStore } from '../../clusters/primary/store.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
+import { localRehearsal } from './local-record.ts';
+import { RehearsalMarker } from './marker.ts';
+
+const STANDBY_ONLY = z.object({ format: z.literal(STANDBY_ONLY_FORMAT_VERSION) });
+/** What an operator puts into the checkpoint's key to promote without etcd-syncer. */
+const MANUAL_PROMOTION = 'promoted manually';
+
+/** A standby that was promoted, in earnest or for a rehearsal. */
+export interface PromotedStandby {
+  readonly context: Context;
+  readonly client: EtcdClient;
+  /** A rehearsal's may be the copy in the data directory, which proves nothing. */
+  readonly checkpoint: OpenedCheckpoint;
+  /** The standby's cluster ID in hex, if the operator has given it in place of a proof. */
+  readonly confirmedId?: string | undefined;
+  readonly signal: AbortSignal;
+}
+
+/** The checkpoint's key, which a test may have deleted or overwritten. */
+interface CheckpointKey {
+  readonly standbyId: bigint;
+  readonly checkpoint: Checkpoint | undefined;
+  /** 0 if the key does not exist. */
+  readonly modRevision: number;
+  /** True if the value is no checkpoint, but still the record of a real promotion. */
+  readonly isSealed: boolean;
+}
+
+export type StandbyEvidence = CheckpointKey & { readonly evidence: UndoEvidence };
+
+export function keyOf({ context, checkpoint }: PromotedStandby): ByteString {
+  return checkpointKey(utf8ToByteString(context.config.checkpointPrefix), checkpoint.clusterId);
+}
+
+/** Returns the checkpoint of a rehearsal in progress, from the data directory if the standby has none. */
+export async function findRehearsal(
+  { config }: Context,
+  client: EtcdClient,
+  sourceId: bigint,
+): Promise<RehearsalCheckpoint | undefined> {
+  const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), sourceId);
+  const { checkpoint, standbyId, isSealed } = await readKey(client, key);
+  if (checkpoint !== undefined || isSealed)
+    return isRehearsing(checkpoint) ? checkpoint : undefined;
+  const local = await localRehearsal(config.dataDir).read();
+  return local?.standbyId === standbyId ? local.checkpoint : undefined;
+}
+
+/** Returns undefined if the promotion has been taken back. */
+export async function readEvidence(standby: PromotedStandby): Promise<StandbyEvidence | undefined> {
+  const { context, client } = standby;
+  const { opening, clusterId } = standby.checkpoint;
+  const found = await readKey(client, keyOf(standby));
+  const undo = { kind: 'undo', isRehearsal: opening.kind === 'rehearsing' } as const;
+  if (found.checkpoint !== undefined) {
+    const stored = found.checkpoint.opening;
+    return stored && { ...found, evidence: { ...undo, mark: compare(stored, opening) } };
+  }
+  if (found.isSealed) return { ...found, evidence: { ...undo, mark: 'other-promotion' } };
+  refuseReplacedDestination(client, found.standbyId);
+  const roles = { primary: found.standbyId, standby: clusterId };
+  const [mark, record] = await Promise.all([
+    new RehearsalMarker(client, keyOf(standby)).compare(opening.atMs),
+    new PrimaryStore(client, context.config.checkpointPrefix, roles).read(),
+  ]);
+  const isPrimary = record?.primary === found.standbyId && !record.isAtStandby;
+  return { ...found, evidence: { ...undo, mark, isPrimary } };
+}
+
+/** Like `readEvidence`, but throws PROMOTE_UNDER_WAY unless the standby may be overwritten. */
+export async function passGuard(standby: PromotedStandby): Promise<StandbyEvidence | undefined> {
+  const found = await readEvidence(standby);
+  const refusal = found && refusalOf(found, standby.confirmedId);
+  if (refusal !== undefined) throw refusal;
+  return found;
+}
+
+export function refusalOf(
+  { evidence, standbyId }: StandbyEvidence,
+  confirmedId: string | undefined,
+): SyncerError | undefined {
+  const id = standbyId.toString(16);
+  const objection = findObjection(evidence, confirmedId === id);
+  if (objection === undefined) return undefined;
+  const remedy =
+    objection.kind === 'unproven' && evidence.isRehearsal
+      ? `: if only the test has used it, add --cluster-id=${id} to the undo or the failover`
+      : '';
+  return new SyncerError('PROMOTE_UNDER_WAY', objection.reason + remedy);
+}
+
+function compare(stored: Opening, expected: Opening): UndoEvidence['mark'] {
+  if (stored.atMs === expected.atMs && stored.kind === expected.kind) return 'same';
+  return stored.kind === 'rehearsing' ? 'other-rehearsal' : 'other-promotion';
+}
+
+async function readKey(client: EtcdClient, key: ByteString): Promise<CheckpointKey> {
+  const { header, kvs } = await client.range({ key: fromByteString(key) });
+  const value = Buffer.from(kvs[0]?.value ?? EMPTY_BYTES);
+  return {
+    standbyId: toId(header?.cluster_id),
+    checkpoint: tryDecodeCheckpoint(value),
+    modRevision: toNumber(kvs[0]?.mod_revision),
+    isSealed: decodeJson(STANDBY_ONLY, value) !== undefined || value.includes(MANUAL_PROMOTION),
+  };
+}

@@ -1,0 +1,33 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { faultIn } from '../guards/destination-health.ts';
+import { type PromotedStandby, readEvidence, refusalOf } from './evidence.ts';
+import { findSpaceBlocker } from './make-room.ts';
+
+export const FULL_STANDBY_WARNING =
+  'the standby has reached its quota, so it will be compacted and defragmented';
+
+/** What the test has left of the standby. */
+export interface Damage {
+  /** Why the rehearsal cannot be ended until the operator acts. */
+  readonly blocker: SyncerError | undefined;
+  /** True if it has a NOSPACE alarm. */
+  readonly isFull: boolean;
+}
+
+/**
+ * Decides whether a rehearsal can be ended, for the undo, the failover, their dry runs and /status.
+ * Changes nothing. Rejects if the standby is down or refuses the login.
+ */
+export async function inspectDamage(standby: PromotedStandby): Promise<Damage> {
+  const { client, confirmedId } = standby;
+  if ((await unlessDenied(client.requireRoot().then(() => true))) !== true) {
+    const text = 'ending a rehearsal needs the root role for --dest-user: grant it at the standby';
+    return { blocker: new SyncerError('DEST_PERMISSION', text), isFull: false };
+  }
+  const [found, status] = await Promise.all([readEvidence(standby), client.status()]);
+  const fault = faultIn(status);
+  const isFull = fault?.code === 'DEST_NOSPACE';
+  const refusal = found && refusalOf(found, confirmedId);
+  return { blocker: refusal ?? (isFull ? await findSpaceBlocker(standby, status) : fault), isFull };
+}

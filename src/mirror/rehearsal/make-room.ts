@@ -1,0 +1,97 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { TestKeys } from '../../clusters/test-keys.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import { DatabaseSizes } from '../../download/database-sizes.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toId, toNumber } from '../../etcd/client/int64.ts';
+import { Maintenance } from '../../etcd/client/maintenance.ts';
+import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import { reverseConfig } from '../failback/reverse-options.ts';
+import { faultIn } from '../guards/destination-health.ts';
+import { ownershipOf } from '../writer/ownership.ts';
+import { type PromotedStandby, passGuard } from './evidence.ts';
+
+/* Frees the part of the standby's quota that a rehearsal's test has used. */
+
+/** Above this share of the quota, writing every key again might not fit. */
+const TIGHT = 0.5;
+/** etcd compares the file's size with the quota, so above this share the file has to shrink. */
+const FULL = 0.9;
+const REMEDY =
+  "delete the test's keys there and run etcdctl's `compact` and `defrag --cluster`, or raise --quota-backend-bytes. Then run `etcdctl alarm disarm`";
+
+/** /status asks every few seconds, and the search reads every key. */
+const searches = new WeakMap<EtcdClient, { revision: number; isForeign: boolean }>();
+
+/** Says why only the operator can clear the standby's NOSPACE alarm. Changes nothing. */
+export async function findSpaceBlocker(
+  standby: PromotedStandby,
+  { header, dbSize }: pb.StatusResponse,
+): Promise<SyncerError | undefined> {
+  const { client } = standby;
+  const revision = toNumber(header?.revision);
+  if (searches.get(client)?.revision !== revision) {
+    const isForeign = await testKeysOf(standby).foreignExceed(TIGHT * toNumber(dbSize));
+    searches.set(client, { revision, isForeign });
+  }
+  if (searches.get(client)?.isForeign) return full('its new keys may belong to other writers');
+  using members = await Maintenance.connect(client);
+  if (members.unlisted.length === 0) return undefined;
+  return full(`--dest-endpoints does not lead to ${members.unlisted.join(', ')}`);
+}
+
+/** Does nothing while the standby has room. Throws DEST_NOSPACE if its alarm cannot be cleared. */
+export async function makeRoom(standby: PromotedStandby): Promise<void> {
+  const { context, client, checkpoint, signal } = standby;
+  const status = await client.status();
+  const hasAlarm = faultIn(status)?.code === 'DEST_NOSPACE';
+  let bytes = toNumber(status.dbSize);
+  const quota = (await readQuota(standby, status)) ?? (hasAlarm ? bytes : Number.POSITIVE_INFINITY);
+  const isFull = hasAlarm || bytes > FULL * quota;
+  // A compaction also takes the history of other tenants.
+  const isDedicated = ownershipOf(keyFilterOf(context.config), checkpoint).leases;
+  if (!(isFull || (isDedicated && toNumber(status.dbSizeInUse) > TIGHT * quota))) return;
+  context.logger.warn({ bytes, quota }, "freeing the space that the rehearsal's writes take");
+  using members = await Maintenance.connect(client);
+  const isStillRehearsing = async (): Promise<boolean> => (await passGuard(standby)) !== undefined;
+  // The standby's readers would see a key of the source vanish, so those go last.
+  for (const by of ['create_revision', 'mod_revision'] as const) {
+    await testKeysOf(standby).discard(by, isStillRehearsing);
+    if (!(await isStillRehearsing())) return;
+    await orAborted(members.compact(), signal);
+    if (!isFull) return;
+    bytes = await orAborted(members.defragment(), signal);
+    if (bytes <= TIGHT * quota) break;
+  }
+  if (hasAlarm && bytes > FULL * quota) throw full("discarding the test's keys frees too little");
+  await members.disarm();
+}
+
+async function readQuota(
+  { context }: PromotedStandby,
+  { header, dbSizeQuota }: pb.StatusResponse,
+): Promise<number | undefined> {
+  if (Number(dbSizeQuota) > 0) return Number(dbSizeQuota);
+  const sizes = await DatabaseSizes.open({ ...context, config: reverseConfig(context.config) });
+  try {
+    const [size] = await sizes.read([{ id: toId(header?.member_id), clientUrls: [] }]);
+    return size?.quotaBytes;
+  } finally {
+    sizes.close();
+  }
+}
+
+function testKeysOf({ context, client, checkpoint, signal }: PromotedStandby): TestKeys {
+  const filter = keyFilterOf(context.config);
+  const { openRevision = Number.POSITIVE_INFINITY } = checkpoint.opening;
+  const ownsKeys = ownershipOf(filter, checkpoint).keys;
+  return new TestKeys({ client, filter, ownsKeys, openRevision, signal });
+}
+
+function full(reason: string): SyncerError {
+  return new SyncerError(
+    'DEST_NOSPACE',
+    `the standby has reached its quota, and ${reason}: ${REMEDY}`,
+  );
+}

@@ -1,0 +1,42 @@
+import { createHash } from 'node:crypto';
+import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { leaseTimes, revokeLease } from '../../etcd/client/leases.ts';
+
+/**
+ * A lease without keys that exists only during a rehearsal, and so proves it after a test has
+ * deleted every key. Its ID follows from the checkpoint's key, so that --standby-only can remove it
+ * without any record. Its TTL is the rehearsal's start in Unix seconds, which is over fifty years.
+ */
+export class RehearsalMarker {
+  readonly id: bigint;
+  readonly #client: EtcdClient;
+
+  constructor(client: EtcdClient, checkpointKey: ByteString) {
+    this.#client = client;
+    const hash = createHash('sha256').update('rehearsal ').update(fromByteString(checkpointKey));
+    this.id = hash.digest().readBigUInt64BE() >> 1n;
+  }
+
+  /** Safe to repeat. */
+  async set(startedMs: number): Promise<void> {
+    await this.remove();
+    await this.#client.leaseGrant(this.id, ttlOf(startedMs));
+  }
+
+  /** Says whether it marks the rehearsal that began then; undefined if it does not exist. */
+  async compare(startedMs: number): Promise<'same' | 'other-rehearsal' | undefined> {
+    const { granted } = await leaseTimes(this.#client, this.id);
+    if (granted <= 0) return undefined;
+    return granted === ttlOf(startedMs) ? 'same' : 'other-rehearsal';
+  }
+
+  /** Every end of a rehearsal must call this before the cluster can get real clients. */
+  async remove(): Promise<void> {
+    await revokeLease(this.#client, this.id);
+  }
+}
+
+function ttlOf(startedMs: number): number {
+  return Math.floor(startedMs / 1_000);
+}
