@@ -12,7 +12,10 @@ export interface Expectation {
   /** Its current role, which differs from its side after a switchover. */
   readonly role: Side;
   readonly known: Pick<KnownCluster, 'clusterId' | 'members'> | undefined;
-  /** The cluster ID in the learner's identity file. Unlike `known`, no poll can replace it. */
+  /**
+   * The source's ID in the learner's identity file, or the standby's in the record of a rehearsal or
+   * an undo. Unlike `known`, no poll can replace it.
+   */
   readonly pinnedId: bigint | undefined;
 }
 

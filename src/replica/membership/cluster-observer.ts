@@ -164,6 +164,12 @@ export class ClusterObserver {
     return [...standbyAdvertiseUrls(config), ...switchoverAdvertiseUrls(config)];
   }
 
+  /** A standby may be created again with another ID, but not while an undo has to find this one. */
+  #pinnedStandbyId(side: Side): bigint | undefined {
+    const { count, undo } = this.#record();
+    return roleAfter(count, side) === 'standby' ? undo?.promotion?.standby : undefined;
+  }
+
   /** Finds the current standby through the endpoints that the options give for its side. */
   async #locate(side: Side): Promise<void> {
     const { http } = required(this.#clients[side], "the cluster's client");
@@ -184,8 +190,11 @@ export class ClusterObserver {
       },
     );
     // The source's endpoints may be a name that follows the primary.
-    if (side === 'standby' || view.clusterId === this.known.source?.clusterId)
-      await this.#update(side, { asked: urls, views: [view] });
+    const expected =
+      side === 'source'
+        ? this.known.source?.clusterId
+        : (this.#pinnedStandbyId(side) ?? view.clusterId);
+    if (view.clusterId === expected) await this.#update(side, { asked: urls, views: [view] });
   }
 
   #poll(side: Side): Promise<void> {
@@ -213,7 +222,8 @@ export class ClusterObserver {
       ? await config.dataDir.afterSwitchovers(count).identity.read()
       : undefined;
     const known = this.known[side];
-    const expectation: Expectation = { role, known, pinnedId: identity?.clusterId };
+    const pinnedId = identity?.clusterId ?? this.#pinnedStandbyId(side);
+    const expectation: Expectation = { role, known, pinnedId };
     const asked = await this.#urlsToAsk(side, expectedId(expectation) === undefined);
     const poll: Poll = { asked, views: await this.#ask(side, asked) };
     if (!isSource && count === this.#record().count) this.#checkDetached(poll);
