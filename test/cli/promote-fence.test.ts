@@ -51,6 +51,7 @@ test.each<[Partial<PromotionStatus>, boolean, boolean]>([
   [{ error: { code: 'DEST_UNREACHABLE', message: '' } }, false, false],
   [{ promoted_at: 'earlier' }, true, true],
   [{ promoted_at: 'earlier', complete: false }, false, true],
+  [{ promoted_at: 'earlier', complete: false, rehearsal: true }, true, true],
 ])('after a dry run with %j, fenced: %s, promoted: %s', async (plan, isFenced, isPromoted) => {
   const { run, promote, output } = setUp('', plan);
   await run();

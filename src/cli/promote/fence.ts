@@ -7,6 +7,7 @@ import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts'
 import type { Logger } from '../../base/logger.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { environmentName } from '../../config/options.ts';
+import { isPromotionComplete, outcomeOf } from '../../server/promotion/outcome.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 
 /*
@@ -51,13 +52,13 @@ export async function fenceAndPromote(
   }
   const plan = await method.assess({ ...request, dryRun: true, check: false });
   // After a failback, the former source may be serving the clients again.
-  if (plan.complete !== undefined)
+  if (isPromotionComplete(plan))
     return notFenced(await method.promote(request), 'the promotion was already complete');
   if (isRefused(plan, method))
     return notFenced({ ...plan, dry_run: false, step: 'refused' }, 'the promotion is refused');
   await runFenceCommand(fence, plan);
   const status = await method.promote(request);
-  if (status.promoted_at !== undefined) return status;
+  if (outcomeOf(status).kind === 'promotion') return status;
   return withWarning(status, 'the source stays fenced: repeat this command, or undo the fencing');
 }
 
@@ -72,7 +73,8 @@ async function requireExecutable(program: string): Promise<void> {
 function isRefused(plan: PromotionStatus, { mayCompleteCopy }: PromotionMethod): boolean {
   const passing = new Set<string | undefined>(ENDED_BY_FENCING);
   if (mayCompleteCopy && !plan.source_answers) passing.add('PROMOTE_INCONSISTENT');
-  const errors = plan.error === undefined || plan.promoted_at !== undefined ? [] : [plan.error];
+  const errors =
+    plan.error === undefined || outcomeOf(plan).kind === 'promotion' ? [] : [plan.error];
   return [...plan.hindrances, ...errors].some(({ code }) => !passing.has(code));
 }
 

@@ -7,6 +7,7 @@ import { contextOf } from '../../config/context.ts';
 import { configuredHosts } from '../../config/hosts.ts';
 import type { Config } from '../../config/options.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
+import { requireOwnOutcome } from '../../server/promotion/outcome.ts';
 import {
   CANCEL_PROMOTION_PATH,
   PROMOTE_PATH,
@@ -303,7 +304,7 @@ async function assessThroughRunning(
 ): Promise<PromotionStatus> {
   const body = promotionBody(request);
   await running.call({ method: 'POST', path: PROMOTE_PATH, body, asOperator: true });
-  return await followPromotion(running, signal, ({ dry_run }) => !dry_run);
+  return await followPromotion(running, request, signal, ({ dry_run }) => !dry_run);
 }
 
 /**
@@ -324,7 +325,7 @@ async function promoteThroughRunning(
     const initial = (await running.call(call)) as Partial<PromotionStatus>;
     using printer = new PromotionPrinter(process.stderr, logger);
     if (isStatus(initial)) printer.show(initial);
-    const status = await followPromotion(running, stopped, promotion => {
+    const status = await followPromotion(running, request, stopped, promotion => {
       printer.show(promotion);
       return flags.leasesInBackground === true && promotion.step === 'settling leases';
     });
@@ -369,6 +370,7 @@ async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<P
  */
 async function followPromotion(
   running: RunningSyncer,
+  request: PromotionRequest,
   stopped: AbortSignal,
   onPoll: (promotion: PromotionStatus) => boolean,
 ): Promise<PromotionStatus> {
@@ -383,6 +385,7 @@ async function followPromotion(
       );
     }
     if (promotion === undefined) return undefined;
+    requireOwnOutcome(request, promotion);
     hasSeenPromotion = true;
     return onPoll(promotion) || hasEnded(promotion) ? promotion : undefined;
   });

@@ -1,5 +1,6 @@
 import { printable } from '../../base/util/printable.ts';
 import { formatEntries } from '../../base/util/units.ts';
+import { isPromotionComplete, outcomeOf } from '../../server/promotion/outcome.ts';
 import {
   describeStep,
   type PromotionIssue,
@@ -32,8 +33,8 @@ export function statusToReport(
 ): PromotionStatus {
   // A dry run promotes nothing. So if its status describes a finished real promotion, an earlier
   // process started that promotion.
-  const isEarlierPromotion = isDryRun && status.dry_run === false && status.complete !== undefined;
-  if (status.promoted_before !== true && initial.complete === undefined && !isEarlierPromotion)
+  const isEarlierPromotion = isDryRun && status.dry_run === false && isPromotionComplete(status);
+  if (status.promoted_before !== true && !isPromotionComplete(initial) && !isEarlierPromotion)
     return status;
   const promotedBefore = { ...status, promoted_before: true };
   if (!isDryRun) return promotedBefore;
@@ -138,43 +139,56 @@ export function interimText(status: PromotionStatus): string {
 /** The warnings come first, since some of them say what to do before any client moves. */
 export function completionText({ warnings, rehearsal }: PromotionStatus): string {
   const lines = warnings.map(issue => printable(`  ${issueText(issue)}`));
-  return [
-    ...(lines.length > 0 ? ['Before you switch clients:', ...lines] : []),
-    rehearsal
-      ? 'The standby is writable. Start the clients that you want to test.'
-      : 'Promotion complete. Switch clients to the destination now.',
-  ].join('\n');
+  const [heading, result] = rehearsal
+    ? ['Before you test:', 'The standby is writable. Start the clients that you want to test.']
+    : ['Before you switch clients:', 'Promotion complete. Switch clients to the destination now.'];
+  return [...(lines.length > 0 ? [heading, ...lines] : []), result].join('\n');
 }
 
 function headline(status: PromotionStatus, refusal = 'Not promoted.'): string {
-  const { dry_run, ready, promoted_at, complete, promoted_before, seconds, step, error } = status;
-  if (status.rehearsal && promoted_at !== undefined) {
-    const result =
-      seconds === undefined
-        ? 'its failover did not finish'
-        : `clients would have waited ${seconds.toFixed(1)} s`;
-    return `Rehearsal started at ${promoted_at}: ${result}. End it with \`etcd-syncer promote --undo\`.`;
+  const outcome = outcomeOf(status);
+  switch (outcome.kind) {
+    case 'none':
+      return unpromotedHeadline(status, refusal);
+    case 'rehearsal':
+      return rehearsalHeadline(outcome.startedAt, outcome.seconds);
+    case 'promotion':
+      return promotedHeadline(status, outcome.promotedAt, outcome.isLossless);
   }
-  if (promoted_at !== undefined && complete === undefined) {
+}
+
+function rehearsalHeadline(at: string, seconds: number | undefined): string {
+  const result =
+    seconds === undefined
+      ? 'its failover did not finish'
+      : `clients would have waited ${seconds.toFixed(1)} s`;
+  return `Rehearsal started at ${at}: ${result}. End it with \`etcd-syncer promote --undo\`.`;
+}
+
+function promotedHeadline(
+  { dry_run, promoted_before, seconds, step }: PromotionStatus,
+  at: string,
+  isLossless: boolean | undefined,
+): string {
+  if (isLossless === undefined) {
     const next = dry_run ? '. To finish, run the same command without --dry-run' : '';
-    return `Promoted at ${promoted_at}, but the promotion is not complete: do not switch clients yet${next}.`;
+    return `Promoted at ${at}, but the promotion is not complete: do not switch clients yet${next}.`;
   }
   const rest = step === 'done' ? '' : ` (${describeStep(step)})`;
-  if (promoted_at !== undefined && promoted_before === true) {
-    const loss =
-      complete === true
-        ? ''
-        : ' The last writes that the source acknowledged before then may be missing.';
-    return `The destination was already promoted at ${promoted_at}: nothing has been replicated since then.${loss}${rest}`;
+  if (promoted_before === true) {
+    const loss = isLossless
+      ? ''
+      : ' The last writes that the source acknowledged before then may be missing.';
+    return `The destination was already promoted at ${at}: nothing has been replicated since then.${loss}${rest}`;
   }
-  if (promoted_at !== undefined) {
-    const loss =
-      complete === true
-        ? 'no writes were lost'
-        : 'the last writes that the source acknowledged may be missing';
-    const time = seconds === undefined ? '' : `; ready for clients after ${seconds.toFixed(1)} s`;
-    return `Promoted at ${promoted_at}: ${loss}${time}.${rest}`;
-  }
+  const loss = isLossless
+    ? 'no writes were lost'
+    : 'the last writes that the source acknowledged may be missing';
+  const time = seconds === undefined ? '' : `; ready for clients after ${seconds.toFixed(1)} s`;
+  return `Promoted at ${at}: ${loss}${time}.${rest}`;
+}
+
+function unpromotedHeadline({ dry_run, ready, error }: PromotionStatus, refusal: string): string {
   if (error?.code === 'INTERRUPTED')
     return 'Interrupted: the destination may or may not have been promoted.';
   if (!ready || error !== undefined) return dry_run ? 'not ready' : refusal;

@@ -282,7 +282,7 @@ export interface PromotionStatus extends PromotionVerdict {
   readonly revision: number;
   readonly highest_revision: number;
   readonly destination_revision: number;
-  /** ISO 8601. */
+  /** ISO 8601. A rehearsal sets this and `complete` too, so read them through `outcomeOf`. */
   readonly promoted_at?: string | undefined;
   /**
    * True if no write that the source acknowledged before the learner's removal is missing. Unset

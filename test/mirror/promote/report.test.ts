@@ -1,5 +1,7 @@
 import { expect, test } from 'vitest';
 import { promotionText, statusToReport } from '../../../src/cli/promote/report.ts';
+import { requireOwnOutcome } from '../../../src/server/promotion/outcome.ts';
+import { FINISH_REQUEST } from '../../../src/server/promotion/queue.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 
 const DONE: PromotionStatus = {
@@ -61,4 +63,11 @@ test('after a refusal, says that replication continues only if a running instanc
   const standalone = promotionText(refused);
   expect(standalone).toContain('Replication is not running');
   expect(standalone).not.toContain('continues');
+});
+
+test('a rehearsal passes neither for an earlier promotion nor for the requested one', () => {
+  const rehearsed = { ...DONE, rehearsal: true } as const;
+  expect(statusToReport(DONE, rehearsed, false).promoted_before).toBe(false);
+  expect(() => requireOwnOutcome(FINISH_REQUEST, rehearsed)).toThrow('nothing was promoted');
+  expect(() => requireOwnOutcome({ ...FINISH_REQUEST, rehearsal: true }, rehearsed)).not.toThrow();
 });

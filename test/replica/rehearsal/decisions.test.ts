@@ -2,12 +2,28 @@ import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { loadConfig } from '../../../src/config/load.ts';
 import { findRefusal } from '../../../src/replica/core/admission.ts';
-import { commandsFor, roleOf, type State } from '../../../src/replica/core/role.ts';
+import {
+  commandsFor,
+  needsOwner,
+  type ProcessEvent,
+  roleOf,
+  type State,
+} from '../../../src/replica/core/role.ts';
 import type { UndoState } from '../../../src/replica/core/undo.ts';
+import { markStandbyPromoted, readEnding } from '../../../src/replica/records/end-markers.ts';
 import { readRecord, writeRecord } from '../../../src/replica/records/leader-record.ts';
 import { isSuperseded } from '../../../src/replica/records/precedence.ts';
-import { printRecord, RECORD_TEXT } from '../../../src/replica/records/switchover-record.ts';
+import {
+  decodePromotionKey,
+  encodePromotionKey,
+} from '../../../src/replica/records/promotion-key.ts';
+import {
+  printRecord,
+  RECORD_TEXT,
+  switchoverFile,
+} from '../../../src/replica/records/switchover-record.ts';
 import {
   changed,
   type PendingUndo,
@@ -115,4 +131,84 @@ test("a rehearsal's leader record lacks the field by which 0.2.0 would finish it
   await writeRecord(path, scope, record);
   expect(JSON.parse(readFileSync(path, 'utf8'))).not.toHaveProperty('rules');
   expect(await readRecord(path, scope)).toEqual(record);
+});
+
+const REPLICATING = { directions: { current: 'replicate', next: undefined } } as const;
+const ENTERING = stateWith(
+  {},
+  { ...REPLICATING, directionRole: 'entering-rehearsal', undo: undefined },
+);
+const CHANGED = { kind: 'undo-changed', isNewOwner: false } as const;
+
+test('a rehearsal that has yet to be recorded is no promotion, and needs an owner', () => {
+  expect([roleOf(ENTERING), needsOwner(ENTERING, true)]).toEqual(['promoting', true]);
+  expect(needsOwner({ ...ENTERING, directionRole: 'promoted' }, true)).toBe(false);
+});
+
+test.each<[string, State, ProcessEvent, string[]]>([
+  ['records an interrupted rehearsal', ENTERING, { kind: 'owner-lost' }, ['record-rehearsal']],
+  ['checks it again after a new record', ENTERING, CHANGED, ['stop', 'start']],
+  ['replaces a lost owner', stateWith({}), { kind: 'owner-lost' }, ['record-takeover']],
+  [
+    'ends a rehearsal whose data was promoted',
+    stateWith({}),
+    { kind: 'standby-became-primary' },
+    ['record-promotion'],
+  ],
+  [
+    'leaves that to a running undo',
+    stateWith({ step: 'fencing', isOwnUndo: true }),
+    { kind: 'standby-became-primary' },
+    [],
+  ],
+  [
+    'refuses a request from before the rehearsal was known',
+    stateWith({}, { ...REPLICATING, promotion: 'waiting' }),
+    CHANGED,
+    ['refuse-for-rehearsal', 'stop', 'start'],
+  ],
+  [
+    'keeps a failover waiting through a takeover',
+    stateWith({}, { promotion: 'waiting' }),
+    { ...CHANGED, isNewOwner: true },
+    ['stop', 'start'],
+  ],
+  [
+    "follows another instance's undo while starting",
+    stateWith({}, { phase: 'starting' }),
+    { kind: 'undone-elsewhere' },
+    ['erase-promotion'],
+  ],
+])('the role machine %s', (_, state, event, kinds) => {
+  expect(commandsFor(state, event).map(({ kind }) => kind)).toEqual(kinds);
+});
+
+test("a rehearsal's marker means a promotion only once the rehearsal has ended without an undo", async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const { dataDir } = loadConfig({ mode: 'replica', dataDir: dir }, {});
+  const scope = { source: 1n, standby: 2n, learner: 3n, members: [] };
+  await writeRecord(dataDir.standby, scope, {
+    term: 5,
+    places: undefined,
+    ended: 7,
+    rehearsalMs: 1,
+  });
+  expect(await readEnding(dataDir)).toBeUndefined();
+  await markStandbyPromoted(dataDir);
+  expect(await readEnding(dataDir)).toEqual({ kind: 'rehearsal', startedMs: 1 });
+  await switchoverFile(dataDir).write({ count: 0, undo: OPEN });
+  expect(await readEnding(dataDir)).toEqual({ kind: 'rehearsal', startedMs: 1 });
+  const undo = changed(OPEN, { promotion: undefined, rehearsal: { startedMs: 1, endedMs: 2 } });
+  await switchoverFile(dataDir).write({ count: 0, undo });
+  expect(await readEnding(dataDir)).toEqual({ kind: 'promotion' });
+});
+
+test.each([
+  [1, 'promotion'],
+  [2, 'rehearsal'],
+])('a promotion key of format %i is a %s, and keeps its bytes', (format, kind) => {
+  const text = `{"format":${format},"source":"a","standby":"b","promotedAt":"2026-01-02T03:04:05.678Z","commonRevision":7,"virtualUrls":[]}`;
+  const key = decodePromotionKey(Buffer.from(text));
+  expect([key.kind, encodePromotionKey(key)]).toEqual([kind, text]);
 });

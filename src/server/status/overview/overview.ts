@@ -1,5 +1,6 @@
 import type { Configuration } from '../../../base/model/configuration.ts';
 import { formatEntries, formatSeconds } from '../../../base/util/units.ts';
+import { outcomeOf } from '../../promotion/outcome.ts';
 import { findOldSourceProblem, OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
 import { configurationIn, hasLostSource, isLagKnown } from '../figures.ts';
 import { fallbackPaths } from '../paths.ts';
@@ -133,7 +134,8 @@ function describePromoted(
   nowMs: number,
 ): Pick<Overview['primary'], 'state' | 'detail'> {
   const problem = old_source && findOldSourceProblem(old_source, nowMs);
-  const at = promotion?.promoted_at ? ` at ${promotion.promoted_at}` : '';
+  const outcome = outcomeOf(promotion);
+  const at = outcome.kind === 'promotion' ? ` at ${outcome.promotedAt}` : '';
   const fate =
     problem?.state === 'bad'
       ? 'is still written to by clients'
@@ -200,18 +202,20 @@ function describeData(
 
 /** Says what a promoted cluster has of the old primary's data. */
 function describeInherited({ promotion, replicated_at, caught_up_at }: Status): string {
-  if (promotion?.complete === true)
+  const outcome = outcomeOf(promotion);
+  const promoted = outcome.kind === 'promotion' ? outcome : undefined;
+  if (promoted?.isLossless)
     return "Replication has ended. The new primary has all of the old one's writes until the promotion.";
   // A failover without the source applies what earlier processes, or a rehearsal, had received.
   const hasAppliedAll = promotion?.source_answers === false && !promotion.promoted_before;
   // Until it is removed, the learner may catch up with a source that has returned.
-  const isEarlier = Date.parse(caught_up_at ?? '') <= Date.parse(promotion?.promoted_at ?? '');
+  const isEarlier = Date.parse(caught_up_at ?? '') <= Date.parse(promoted?.promotedAt ?? '');
   const until = hasAppliedAll && isEarlier ? caught_up_at : replicated_at;
   if (until !== undefined)
     return `Replication has ended. The new primary has the old one's writes until ${until}, and may lack later ones.`;
   return sentences(
     'Replication has ended.',
-    promotion?.complete === false && "The new primary may lack the old one's last writes.",
+    promoted?.isLossless === false && "The new primary may lack the old one's last writes.",
   );
 }
 
