@@ -60,6 +60,8 @@ const POLLING: Polling = {
     `etcd-syncer stopped responding during the promotion (${reason}): run the same command again to finish it`,
 };
 const EXIT_NOT_READY = 3;
+/** The flags that a confirmation excludes. */
+const OPERATIONS = ['dryRun', 'rehearsal', 'undo', 'acceptLoss', 'standbyOnly', 'check', 'bumpRevision'];
 const STATUS_HINT =
   'run `etcd-syncer status` to see its state, or repeat this command to follow it';
 
@@ -85,6 +87,7 @@ interface PromoteFlags extends StandbyOnlyFlags {
   readonly rehearsal?: boolean;
   readonly undo?: boolean;
   readonly confirmPrimary?: bigint;
+  readonly confirmCleanup?: boolean;
   readonly yes?: boolean;
   readonly standbyOnly?: boolean;
   readonly fenceCommand?: string;
@@ -132,17 +135,15 @@ export function promoteCommand(parent: Command): void {
         'only record that this cluster is the primary, and that clients may switch to it',
       )
         .argParser(parseClusterId)
-        .conflicts([
-          'dryRun',
-          'rehearsal',
-          'undo',
-          'acceptLoss',
-          'standbyOnly',
-          'check',
-          'bumpRevision',
-        ]),
+        .conflicts(OPERATIONS),
     )
-    .option('--yes', 'with --rehearsal or --undo: do not ask for confirmation')
+    .addOption(
+      new Option(
+        '--confirm-cleanup',
+        "after a rehearsal's --undo, confirm that the test's clients have stopped: replica mode forwards writes again, and mirror mode accepts what the test has left",
+      ).conflicts([...OPERATIONS, 'confirmPrimary']),
+    )
+    .option('--yes', 'with --rehearsal, --undo or --confirm-cleanup: do not ask for confirmation')
     .addOption(
       new Option(
         '--standby-only',
@@ -210,6 +211,8 @@ export function promoteCommand(parent: Command): void {
           options,
         );
       }
+      if (options.confirmCleanup)
+        return await (await import('./confirm-cleanup.ts')).confirmCleanup(options);
       if (options.undo) {
         if (!(await undo(options))) process.exitCode = EXIT_NOT_READY;
         return;

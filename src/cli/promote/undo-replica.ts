@@ -41,6 +41,7 @@ export async function undoReplica(flags: Record<string, unknown> & UndoFlags): P
       });
       return await followUndo(running, begun as UndoStatus, signal);
     },
+    readHold: async () => (await read())?.replica?.write_hold,
     follow: () =>
       followCatchUp(plan === undefined ? () => read().then(requireUnpromoted) : read, signal),
   };

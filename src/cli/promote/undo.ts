@@ -6,12 +6,18 @@ import { formatCountOf } from '../../base/util/units.ts';
 import type { SavedChanges } from '../../old-source/save.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
+import {
+  describeHold,
+  RELEASE_HOLD,
+  type WriteHoldStatus,
+} from '../../server/status/fields/cleanup-status.ts';
 import { RECENT_WRITE_MS } from '../../server/status/fields/old-source-status.ts';
 import type { Status } from '../../server/status/status.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { lastWriteLines } from '../failback/report.ts';
 import { printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { runnable } from '../terminal/runnable.ts';
 
 /* `promote --undo`: the dialogue with the operator, which is the same in both modes. */
 
@@ -35,6 +41,7 @@ export interface UndoMethod {
   carryOut(): Promise<SaveOutcome>;
   /** Waits until the standby has caught up. Returns the reason if that cannot be awaited. */
   follow(): Promise<string | undefined>;
+  readHold?(): Promise<WriteHoldStatus | undefined>;
 }
 
 interface UndoResult {
@@ -45,6 +52,7 @@ interface UndoResult {
   readonly unsaved?: string;
   /** Why the standby is not known to have caught up. */
   readonly pending?: string | undefined;
+  readonly write_hold?: WriteHoldStatus | undefined;
 }
 
 /**
@@ -57,7 +65,10 @@ export async function undoPromotion(
   service: Status | undefined,
   flags: UndoFlags,
 ): Promise<boolean> {
-  const result = await carryOut(method, service, flags);
+  const result = {
+    ...(await carryOut(method, service, flags)),
+    write_hold: await method.readHold?.(),
+  };
   printResult(flags, result, () => textOf(endLines(result)));
   return result.outcome !== 'not-ready';
 }
@@ -70,7 +81,7 @@ async function carryOut(
   const { plan } = method;
   if (plan === undefined)
     return { outcome: 'not-promoted', pending: flags.dryRun ? undefined : await method.follow() };
-  (flags.json ? process.stderr : process.stdout).write(textOf(planLines(plan, service)));
+  (flags.json ? process.stderr : process.stdout).write(runnable(textOf(planLines(plan, service))));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun) return { outcome: 'ready', plan };
   const id = plan.standby_cluster_id;
@@ -130,7 +141,7 @@ function useLines({ later_revisions: later }: UndoPlan, service: Status | undefi
   ].filter(line => line !== false);
 }
 
-function endLines({ outcome, saved, unsaved, pending }: UndoResult): string[] {
+function endLines({ outcome, saved, unsaved, pending, write_hold }: UndoResult): string[] {
   if (outcome === 'ready' || outcome === 'not-ready') return [outcome.replace('-', ' ')];
   const lost = saved?.compacted_revision;
   return [
@@ -142,6 +153,7 @@ function endLines({ outcome, saved, unsaved, pending }: UndoResult): string[] {
     outcome === 'undone' ? 'The promotion is undone.' : 'The standby is not promoted.',
     pending && `It is not known to have caught up, because ${pending}.`,
     outcome === 'undone' && pending === undefined && 'The standby has caught up with the source.',
+    write_hold?.suspends_forwarding && `Warning: ${describeHold(write_hold)}. ${RELEASE_HOLD}`,
   ].filter(line => typeof line === 'string');
 }
 

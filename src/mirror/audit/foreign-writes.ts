@@ -4,6 +4,7 @@ import type { AuditMark } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Change } from '../../old-source/change.ts';
 import { PrefixWatch } from '../../old-source/prefix-watch.ts';
+import { hasOtherWrites } from './marks.ts';
 
 const POLL_MS = 50;
 /** A watch that is already open survives a compaction, so it outlasts the writes that needed it. */
@@ -18,13 +19,18 @@ const MAX_OWN_REVISIONS = 1_000_000;
  */
 export class ForeignWrites implements Disposable {
   readonly #client: EtcdClient;
-  readonly #prefixes: readonly ByteString[];
+  #prefixes: readonly ByteString[];
   readonly #ownRevisions = new Set<number>();
   #watches: PrefixWatch[] = [];
   #neededMs = Number.NEGATIVE_INFINITY;
 
   constructor(client: EtcdClient, prefixes: readonly ByteString[]) {
     this.#client = client;
+    this.#prefixes = prefixes;
+  }
+
+  setPrefixes(prefixes: readonly ByteString[]): void {
+    this[Symbol.dispose]();
     this.#prefixes = prefixes;
   }
 
@@ -43,7 +49,7 @@ export class ForeignWrites implements Disposable {
     visit: (change: Change) => void,
     signal: AbortSignal,
   ): Promise<boolean> {
-    const hasOthers = to.revision - from.revision !== to.version - from.version;
+    const hasOthers = hasOtherWrites(from, to);
     if (hasOthers) this.#neededMs = performance.now();
     else if (performance.now() - this.#neededMs > LINGER_MS) this[Symbol.dispose]();
     try {

@@ -5,8 +5,7 @@ import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { AuditMark } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
-import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
+import { toBigInt } from '../../etcd/client/int64.ts';
 import { join } from '../../etcd/paging/join.ts';
 import { targetPages } from '../../etcd/paging/key-pages.ts';
 import type { Change } from '../../old-source/change.ts';
@@ -15,6 +14,8 @@ import type { Evidence } from '../../storage/data-dir/evidence-file.ts';
 import { statePages } from '../writer/state-pages.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { ForeignWrites } from './foreign-writes.ts';
+import { Leftovers } from './leftovers.ts';
+import { hasOtherWrites, readMarks, writerOf } from './marks.ts';
 import { type StrayPut, StrayPuts } from './stray-puts.ts';
 import { type States, Suspects } from './suspects.ts';
 
@@ -51,6 +52,7 @@ export class KeyAudit implements Disposable {
   readonly #strays: StrayPuts;
   /** The writes up to it have been examined. */
   #mark: AuditMark | undefined;
+  #leftovers: Leftovers | undefined;
   #needsScan = false;
   #scanDueMs = 0;
   #verifiedMs: number | undefined;
@@ -73,6 +75,7 @@ export class KeyAudit implements Disposable {
       comparing_all: this.#needsScan,
       failure: this.#failure,
       stray_put: this.#strays.status,
+      leftovers: this.#leftovers?.status,
     };
   }
 
@@ -100,7 +103,7 @@ export class KeyAudit implements Disposable {
   async #round(): Promise<void> {
     const { writer, signal } = this.#options;
     const startedMs = performance.now();
-    const { created, current } = await this.#readMarks();
+    const { created, current } = await readMarks(this.#options);
     const from = this.#mark ?? writer.checkpoint?.audited ?? created;
     if (current.version === 0 || current.version < from.version) {
       // The destination was rolled back or emptied, which the writer diagnoses.
@@ -111,14 +114,19 @@ export class KeyAudit implements Disposable {
     if (followsFailback && this.#mark === undefined) await this.#strays.restore();
     // The writes of the first round may be of any age, even from before the failback.
     const seeksStrays = followsFailback && !keepsForeign && this.#mark !== undefined;
+    await this.#trackLeftovers(current);
     const add = (change: Change): void => {
       this.#suspects.add(change.key);
+      this.#leftovers?.add(change);
       if (seeksStrays) this.#strays.add(change);
     };
-    if (from.revision === 0 || !(await this.#writes.between(from, current, add, signal)))
+    if (from.revision === 0 || !(await this.#writes.between(from, current, add, signal))) {
       this.#needsScan = true;
+      if (this.#leftovers) this.#leftovers.needsScan = true;
+    }
     this.#mark = current;
-    await this.#strays.confirm(revision => this.#isForeign(revision));
+    await this.#strays.confirm(async at => (await writerOf(this.#options, at)) === 'other');
+    await this.#leftovers?.update();
     if (this.#needsScan && this.#suspects.isEmpty) await this.#scan();
     await this.#compareSuspects();
     this.#needsScan ||= this.#suspects.hasOverflowed;
@@ -126,30 +134,16 @@ export class KeyAudit implements Disposable {
     this.#publish(current, startedMs);
   }
 
-  async #readMarks(): Promise<Record<'created' | 'current', AuditMark>> {
-    const { client, checkpointKey } = this.#options;
-    const { header, kvs } = await client.range({
-      key: fromByteString(checkpointKey),
-      keys_only: true,
-    });
-    const [kv] = kvs ?? [];
-    return {
-      created: { revision: toNumber(kv?.create_revision), version: 1 },
-      current: { revision: toNumber(header?.revision), version: toNumber(kv?.version) },
-    };
-  }
-
-  /** True if the checkpoint was not put at this revision; false if that can no longer be read. */
-  async #isForeign(revision: number): Promise<boolean> {
-    const { client, checkpointKey } = this.#options;
-    const key = fromByteString(checkpointKey);
-    try {
-      const { kvs } = await client.range({ key, keys_only: true, revision });
-      return toNumber(kvs?.[0]?.mod_revision) !== revision;
-    } catch (error) {
-      if (isEtcdError(error, 'required revision has been compacted')) return false;
-      throw error;
-    }
+  /** Their record is written before a pipeline starts, and deleted by another client. */
+  async #trackLeftovers(current: AuditMark): Promise<void> {
+    const { writer, filter } = this.#options;
+    if (this.#mark === undefined)
+      this.#leftovers =
+        writer.checkpoint && (await Leftovers.open(this.#options, writer.checkpoint));
+    else if (hasOtherWrites(this.#mark, current) && (await this.#leftovers?.isAccepted()))
+      this.#leftovers = undefined;
+    else return;
+    this.#writes.setPrefixes(this.#leftovers?.prefixes ?? filter.destinationPrefixes);
   }
 
   /** Differences may be writes in flight, so they only become suspects. */
@@ -189,7 +183,8 @@ export class KeyAudit implements Disposable {
     const isNew = differing.length > 0 && this.#differing.length === 0;
     this.#differing = differing;
     if (isSettled && !this.#needsScan) this.#verifiedMs = startedMs;
-    if (differing.length > 0 || this.#needsScan) writer.setAudited(COMPARE_ALL);
+    if (differing.length > 0 || this.#needsScan || this.#leftovers?.mayHaveKeys)
+      writer.setAudited(COMPARE_ALL);
     else if (isSettled) writer.setAudited(current);
     if (isNew) report(new SyncerError('CHECK_DIFFERENT', describeChangedKeys(this.status)));
   }

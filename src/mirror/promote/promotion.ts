@@ -23,6 +23,7 @@ import type { RetireResult } from '../source/stream.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { announcePrimary } from './announce-primary.ts';
 import { retryHeldAuth } from './held-auth.ts';
+import { checkLeftovers } from './leftover-check.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { newRecord, PromotionRecordStore } from './promotion-record-store.ts';
@@ -110,6 +111,7 @@ export class MirrorPromotion {
   #restoredLeases: ReadonlyMap<bigint, number> = new Map();
   #keepaliveDelays: ReadonlyMap<bigint, number> = new Map();
   #sideChecks: Promise<void> | undefined;
+  #leftoverWarnings: PromotionStatus['warnings'] = [];
   #sideWarnings: readonly PromotionIssue[] = [];
   #recordWarnings: readonly PromotionIssue[] = [];
   #error: SyncerError | undefined;
@@ -175,7 +177,12 @@ export class MirrorPromotion {
       cluster_id: clusterId.toString(16),
       destination: config.destEndpoints.join(),
       ...verdict,
-      warnings: [...verdict.warnings, ...this.#sideWarnings, ...this.#recordWarnings],
+      warnings: [
+        ...verdict.warnings,
+        ...this.#leftoverWarnings,
+        ...this.#sideWarnings,
+        ...this.#recordWarnings,
+      ],
       source_answers: facts.isSourceAnswering,
       source_silent_seconds:
         facts.silentMs === undefined ? undefined : Math.round(facts.silentMs) / 1_000,
@@ -250,6 +257,7 @@ export class MirrorPromotion {
       this.#sideWarnings = texts.map(text => ({ text }));
     });
     await this.#assess(replication, signal);
+    await this.#checkLeftovers(replication, signal);
     if (this.request.dryRun) {
       await this.#sideChecks;
       await this.#readiness.readLockKeys(replication);
@@ -344,6 +352,15 @@ export class MirrorPromotion {
     });
     await this.#sideChecks;
     this.#enter('done');
+  }
+
+  async #checkLeftovers(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    const { client, filter } = replication.destination;
+    const { state } = replication.storage;
+    const states = { resolved: state, confirmed: state.confirmedReader };
+    const checkpointKey = this.#store(client).key;
+    const text = await checkLeftovers({ client, checkpointKey, filter, states, signal });
+    this.#leftoverWarnings = text === undefined ? [] : [{ text }];
   }
 
   #store(client: EtcdClient): PromotionRecordStore {

@@ -13,6 +13,8 @@ import { readPromotion } from '../rehearsal/ended-promotion.ts';
 import { guardUndo, undoTargetOf } from '../rehearsal/evidence.ts';
 import { type CheckedUndo, planUndo } from '../rehearsal/plan.ts';
 import type { UndoApi } from '../rehearsal/routes.ts';
+import { warnOfTestClients } from '../rehearsal/test-clients.ts';
+import { confirmCleanup } from './confirm-cleanup.ts';
 import type { Controller } from './controller.ts';
 import type { WaitingPromotion } from './waiting-promotion.ts';
 
@@ -41,6 +43,10 @@ export class UndoRequests implements UndoApi {
     this.#controller.admit('undo');
     const planned = await this.#plan(false);
     const ending = endingOf(store.record.undo);
+    const clients =
+      planned && ending.kind === 'rehearsal'
+        ? await warnOfTestClients(store.current, planned.promotion, this.#context.signal)
+        : [];
     return (
       planned && {
         rehearsal: ending.kind === 'rehearsal',
@@ -51,7 +57,7 @@ export class UndoRequests implements UndoApi {
         later_revisions: planned.revision && planned.revision - planned.promotion.openRevision,
         blockers: planned.blockers,
         unproven: planned.doubt !== undefined || undefined,
-        warnings: planned.warnings.concat(planned.doubt ?? []),
+        warnings: planned.warnings.concat(clients, planned.doubt ?? []),
       }
     );
   }
@@ -63,6 +69,10 @@ export class UndoRequests implements UndoApi {
         throw refused(`the standby is cluster ${formatId(standby)}, not ${formatId(overwrite)}`);
     });
     return this.#controller.operations.undoStatus;
+  }
+
+  confirmCleanup(): Promise<boolean> {
+    return confirmCleanup(this.#controller);
   }
 
   /** The promotion waits until the undo has ended. */

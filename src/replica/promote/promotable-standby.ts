@@ -9,6 +9,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { removeLearner } from '../../learner/membership/remove-learner.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { countWrites } from '../../learner/node/late-writes.ts';
+import { hasRecentAttempt } from '../../server/status/fields/cleanup-status.ts';
 import { peerUrl } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
 import { encodePromotionMark } from '../cluster/promotion-mark.ts';
@@ -32,8 +33,8 @@ import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import { CLIENT_WRITES, type DirectWrite, isClientWrite } from '../session/direct-writes.ts';
 import type { TransferOptions } from '../session/leader-steps.ts';
 import type { ReplicaSession } from '../session/session.ts';
-import { isLogComplete } from './failover-blocker.ts';
 import { Announcement } from './announcement.ts';
+import { isLogComplete } from './failover-blocker.ts';
 import type { Promotable } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { checkStandbyCompaction } from './standby-compaction.ts';
@@ -101,6 +102,12 @@ export class PromotableStandby implements Promotable {
 
   get confirmedByAll(): number {
     return this.#session.node.leader.confirmedByAll;
+  }
+
+  get testClient(): string | undefined {
+    const { status } = this.#session.hold;
+    if (status === undefined || !hasRecentAttempt(status)) return undefined;
+    return 'a client has recently tried to write at the standby: stop it if it is left from the rehearsal';
   }
 
   get forwardsWrites(): boolean {

@@ -26,6 +26,8 @@ export interface Promotable {
   readonly confirmedByAll: number;
   /** True with --forward-writes. */
   readonly forwardsWrites: boolean;
+  /** A warning, if a client of the last rehearsal seems to be running still. */
+  readonly testClient?: string | undefined;
   /**
    * The standby's revision before revisions were skipped; undefined if this process has skipped
    * none.

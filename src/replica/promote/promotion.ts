@@ -472,7 +472,8 @@ export class ReplicaPromotion implements Promotion {
     // `#checkAlarm` has better advice, and a lost source cannot be compared.
     const covered: readonly string[] = ['STANDBY_ALARM', 'STANDBY_UNCOMPARED'];
     const problems = this.#options.standby.problems.filter(({ code }) => !covered.includes(code));
-    this.#extraWarnings.push(...problems.map(describeProblem));
+    const { testClient = [] } = this.#options.standby;
+    this.#extraWarnings.push(...problems.map(describeProblem).concat(testClient));
   }
 
   /** Throws PROMOTE_SOURCE_WRITTEN if the source has received direct writes after `index`, unless

@@ -5,6 +5,7 @@ import { formatCountOf } from '../../base/util/units.ts';
 import { describeLeases, describeReaders } from '../../clusters/inherited-leases/describe.ts';
 import type { Context } from '../../config/context.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
+import { CONFIRM_CLEANUP } from '../../server/status/fields/cleanup-status.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
 import { countWatchers } from '../peer/client-ports.ts';
@@ -45,7 +46,7 @@ export async function checkRehearsal(context: Context, session: ReplicaSession):
     ...describeLeases((await leaseIds(client)).length, EXTENDED_TTL_SECONDS, access),
     "the undo lowers the standby's revision, so every client that watches it must disconnect first, including each grpc-proxy. Restart them afterwards, proxies first, and any other reader that remembers a revision",
     session.forwardsWrites &&
-      'writes to the standby will no longer be forwarded, and are discarded when the rehearsal ends',
+      `writes to the standby will no longer be forwarded, and are discarded when the rehearsal ends. Forwarding then stays off until you run ${CONFIRM_CLEANUP}`,
   ].filter(text => text !== false);
 }
 

@@ -77,6 +77,8 @@ export const UNDO_RECORD = z.object({
   pending: PENDING.optional(),
   /** The standby's revision when a failover discarded its data. Clients may still know it. */
   seenRevision: NATURAL.optional(),
+  /** Written by `promote --confirm-cleanup`: see ../requests/write-hold.ts. */
+  confirmedMarks: z.array(HEX_ID).readonly().optional(),
 });
 
 export type UndoRecord = Readonly<z.infer<typeof UNDO_RECORD>>;

@@ -28,6 +28,7 @@ import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/pe
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { PendingUndo, PromotionToUndo } from '../records/undo-record.ts';
 import { namesOf } from '../recovery/members.ts';
+import { newMarkedId } from '../requests/write-hold.ts';
 import { logInAtDestination } from '../setup/destination.ts';
 import { problemOf } from '../switchover/plan.ts';
 
@@ -123,7 +124,7 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
   const real = await listStandby(config, peers, promotion);
   const ports = new PeerPorts(peers.http, promotion.standby, logger);
   const members = await requireMembers(ports, real, !isFailover);
-  const virtual = virtualMembers(config, promotion, real.length + 1);
+  const virtual = virtualMembers(config, request, real.length + 1);
   const blockers =
     virtual.length > real.length
       ? []
@@ -180,7 +181,8 @@ async function listStandby(
 }
 
 /** Each instance gets its former URLs back. The first member leads, and so is this instance's. */
-function virtualMembers(config: Config, promotion: PromotionToUndo, count: number): Member[] {
+function virtualMembers(config: Config, request: UndoRequest, count: number): Member[] {
+  const { promotion, isRehearsal } = request;
   const ownUrls = standbyAdvertiseUrls(config);
   const own = ownUrls.filter(url => !isWildcard(url)).map(url => onAllPaths(config, url).sort());
   const candidates = [...promotion.virtualUrls, ...own]
@@ -194,7 +196,7 @@ function virtualMembers(config: Config, promotion: PromotionToUndo, count: numbe
   );
   const onePerOwner = ordered.filter((_, i) => owners.indexOf(owners[i]) === i);
   const kept = [...new Set([...onePerOwner, ...ordered])].slice(0, count);
-  const firstId = newMemberId();
+  const firstId = isRehearsal ? newMarkedId() : newMemberId();
   return ordered
     .filter(each => kept.includes(each))
     .map((each, i) => ({

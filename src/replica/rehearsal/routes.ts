@@ -5,7 +5,11 @@ import type { Route } from '../../server/http/routes.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 
-export const UNDO_PATHS = { check: '/v1/promote/undo/check', begin: '/v1/promote/undo' } as const;
+export const UNDO_PATHS = {
+  check: '/v1/promote/undo/check',
+  begin: '/v1/promote/undo',
+  confirm: '/v1/promote/undo/confirm',
+} as const;
 
 /** `overwrite` is the standby's cluster ID, as `check` reports it. `confirmed` stands for --cluster-id. */
 const BEGIN_BODY = z.strictObject({ overwrite: HEX_ID, confirmed: z.boolean().default(false) });
@@ -20,6 +24,8 @@ export interface UndoApi {
    * @param isConfirmed true if that holds even if the cluster does not prove that it is in the rehearsal
    */
   begin(overwrite: bigint, isConfirmed: boolean): Promise<UndoStatus | undefined>;
+  /** `promote --confirm-cleanup`. Returns false if there is nothing to confirm. */
+  confirmCleanup(): Promise<boolean>;
 }
 
 /** `check` responds with `{ plan }`, and `begin` with /status's `undo` field. */
@@ -45,6 +51,14 @@ export function undoRoutes(api: UndoApi): readonly Route[] {
           (await api.begin(parsed.data.overwrite, parsed.data.confirmed)) ?? {},
           202,
         );
+      },
+    },
+    {
+      ...common,
+      path: UNDO_PATHS.confirm,
+      handle: async (request, response) => {
+        request.resume();
+        replyJson(response, { confirmed: await api.confirmCleanup() });
       },
     },
   ];

@@ -10,6 +10,7 @@ import { classifyProposal, publishedBy } from '../core/proposal.ts';
 import type { LeaderReady } from '../core/types.ts';
 import { WriteRejections } from '../core/write-rejections.ts';
 import { READ_INDEX_TIMEOUT_MS, type SnapshotSupplyOptions } from '../seeding/snapshot-supply.ts';
+import type { WriteHold } from './write-hold.ts';
 
 /**
  * Maximum ReadIndex requests in flight to the source. Further reads wait and share the next
@@ -32,6 +33,7 @@ export interface ClientRequestsOptions
    * undefined if writes are rejected.
    */
   readonly forward: ((data: Uint8Array) => boolean) | undefined;
+  readonly hold: Pick<WriteHold, 'isActive' | 'noteRejection'>;
   /** Reports a non-fatal error to the operator. */
   readonly report: (error: SyncerError) => void;
 }
@@ -180,10 +182,16 @@ export class ClientRequests {
 
   #sendWrites(nowMs: number): void {
     if (this.isHoldingWrites) return;
-    const { forward } = this.#options;
+    const { forward, hold } = this.#options;
     this.#writes.dropExpired(nowMs);
-    if (forward !== undefined) this.#writes.drain(({ data }) => forward(data));
-    else for (const { data } of this.#writes.take()) this.#rejections.add(data);
+    if (forward !== undefined && !hold.isActive) {
+      this.#writes.drain(({ data }) => forward(data));
+      return;
+    }
+    for (const { data } of this.#writes.take()) {
+      this.#rejections.add(data);
+      hold.noteRejection();
+    }
   }
 
   /**

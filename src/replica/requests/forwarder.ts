@@ -8,6 +8,7 @@ import type { Problem } from '../core/readiness.ts';
 import { withReadsGuarded } from '../core/rewrite.ts';
 import { FORGET_AFTER_MS, REPORT_AFTER_MS, WriteSampler } from '../core/write-sampler.ts';
 import type { LeaseResponse } from '../peer/routes.ts';
+import type { WriteHold } from './write-hold.ts';
 
 /** Members query their leader here for a lease's TTL. Unlike a keepalive, that is read-only. */
 const TIME_TO_LIVE_PATH = '/leases/internal';
@@ -22,6 +23,7 @@ export interface ForwarderOptions {
   /** For the source's peer ports. */
   readonly http: Pick<PeerHttp, 'urlOf' | 'post'>;
   readonly forwardsWrites: boolean;
+  readonly hold: Pick<WriteHold, 'isActive' | 'noteRejection'>;
   /** Returns false once a promotion or switchover has left the source. */
   readonly hasSource: () => boolean;
   readonly report: (error: SyncerError) => void;
@@ -81,6 +83,8 @@ export class Forwarder {
 
   /** Proposes `count` equal entries in one message. Returns false if it has not been sent. */
   proposeCopies(data: Uint8Array, count: number): boolean {
+    // Not even the padding that a test's logins call for may reach the source.
+    if (this.#options.hold.isActive) return false;
     const { node, learner } = this.#options.link;
     const proposal = this.canPropose ? learner.proposals.propose(data) : undefined;
     if (proposal === undefined) return false;
@@ -93,11 +97,14 @@ export class Forwarder {
    * Throws PEER_UNREACHABLE or TLS_*.
    */
   async leaseRequest(path: string, body: Uint8Array): Promise<LeaseResponse> {
-    const { link, forwardsWrites, hasSource } = this.#options;
+    const { link, forwardsWrites, hold, hasSource } = this.#options;
     const leader = link.members.find(({ id }) => id === link.learner.leader);
     if (leader === undefined || !hasSource()) return undefined;
     if (path === TIME_TO_LIVE_PATH) return await this.#ask(leader, path, body);
-    if (!forwardsWrites) return undefined;
+    if (!forwardsWrites || hold.isActive) {
+      hold.noteRejection();
+      return undefined;
+    }
     const startedMs = performance.now();
     this.lastUsedMs = startedMs;
     try {

@@ -33,6 +33,7 @@ import { Readiness } from '../readiness/readiness.ts';
 import { readRecord, writeRecord } from '../records/leader-record.ts';
 import type { UndoRecord } from '../records/undo-record.ts';
 import { Forwarder } from '../requests/forwarder.ts';
+import { WriteHold } from '../requests/write-hold.ts';
 import type { Seeder } from '../seeding/seeder.ts';
 import { measureRoundTrips, SiteLocator } from '../seeding/site-locator.ts';
 import type { SnapshotSender } from '../seeding/snapshot-sender.ts';
@@ -101,6 +102,7 @@ export class ReplicaSession {
   readonly members: StandbyMembers;
   readonly changes: MemberChanges;
   readonly readiness: Readiness;
+  readonly hold: WriteHold;
   readonly forwarder: Forwarder;
   readonly leveler: IndexLeveler;
   readonly #context: RunContext;
@@ -147,7 +149,13 @@ export class ReplicaSession {
 
     this.#catchUp = new CatchUp(logger, () => undefined);
     this.link = this.#createSourceLink();
+    this.hold = new WriteHold({
+      virtualMembers: cluster.virtual,
+      confirmed: () => options.undo?.()?.confirmedMarks,
+      forwardsWrites: config.forwardWrites,
+    });
     this.forwarder = new Forwarder({
+      hold: this.hold,
       link: this.link,
       http: source.http,
       forwardsWrites: config.forwardWrites,
@@ -552,6 +560,7 @@ export class ReplicaSession {
       checkCandidate: member => this.members.refresh(member),
       write: next => this.#writeRecord(next, record),
       forward: config.forwardWrites ? data => this.forwarder.write(data) : undefined,
+      hold: this.hold,
       requestId: () => requestId(id),
       onCompaction: (index, revision) => this.hashes.compacted(index, revision),
       log: storage.log,

@@ -76,7 +76,9 @@ export function replicaStatus(
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
       ...(directWrite === undefined ? {} : { last_direct_write_at: directWrite.at.toISOString() }),
       ...(leases === undefined ? {} : { leases }),
-      forwards_writes: session.forwardsWrites && !leader.hasEndedReplication,
+      forwards_writes:
+        session.forwardsWrites && !(leader.hasEndedReplication || session.hold.isActive),
+      write_hold: leader.hasEndedReplication ? undefined : session.hold.status,
       ...(level && { index_gap: level.gap, tokens_ahead: level.tokensAhead }),
       initial_cluster: session.members.initialCluster,
       problems: [...session.members.problems, ...readiness.problems].map(({ code, text }) => ({

@@ -76,7 +76,9 @@ export async function planSwitchover(
     surveyMembers('standby', standbyPeers.http, session.cluster.real),
   ]);
   const plan = planOf(config, instances, session, source.members, standby.members);
+  const { risk } = session.hold;
   const problems = [
+    risk?.isAcute && risk.text,
     !isSourceLive &&
       'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
     ...source.problems,
@@ -115,7 +117,8 @@ export async function planSwitchover(
   if (await hasV2Keys(config, logger, signal))
     found.push({ code: 'V2_KEYS_LEFT_OUT', text: V2_KEYS_STAY, isBlocker: false });
   const described = describeProblems(found);
-  return { plan, ...described, warnings: [...described.warnings, ...(await compactionWarnings)] };
+  const warnings = described.warnings.concat(risk?.text ?? [], await compactionWarnings);
+  return { plan, ...described, warnings };
 }
 
 /** The URLs at which the source's members will dial their virtual members, from each instance in turn. */

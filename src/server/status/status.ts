@@ -4,6 +4,7 @@ import type { HistoryStatus } from '../../history/record/status.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import type { Verdict } from './fields/assessment.ts';
 import type { AuditStatus } from './fields/audit-status.ts';
+import type { WriteHoldStatus } from './fields/cleanup-status.ts';
 import type { FailoverStatus } from './fields/failover-status.ts';
 import type { HaStatus } from './fields/ha-status.ts';
 import type { MemberLists } from './fields/member-list.ts';
@@ -97,6 +98,7 @@ interface ReplicaStatus {
   readonly leases?: number;
   /** Whether the standby's clients can write to the source. Older processes omit it. */
   readonly forwards_writes?: boolean;
+  readonly write_hold?: WriteHoldStatus | undefined;
   /** The standby's raft index minus the source's, for the same data. Absent unless replicating. */
   readonly index_gap?: number;
   /** The entries that the source must add before it answers the standby's newest simple token. */

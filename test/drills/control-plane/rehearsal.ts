@@ -64,6 +64,8 @@ export async function rehearsal(plane: ControlPlane, results: Results): Promise<
     undone.exitCode === 0,
     `${undone.exitCode}`,
   );
+  const confirmed = await etcd.promote(['--confirm-cleanup', '--yes']);
+  if (confirmed.exitCode !== 0) throw new Error('could not turn forwarding on again');
 
   const after = { ...plane, standbyApi: await plane.startStandbyApi() };
   await client.pause();

@@ -70,6 +70,7 @@ export const rehearsal: Step = async (pair, results) => {
     await release.replace(active);
     await standby.etcdctl('put', `${PREFIX}rehearsed`, 'still writable');
     await release.exec(passive, 'promote', '--undo', '--yes');
+    await release.exec(passive, 'promote', '--confirm-cleanup', '--yes');
     await release.settle();
   });
 };

@@ -51,6 +51,7 @@ test('keepalives that keep failing are a problem until one succeeds', async () =
       post: async () => ({ status, clusterId: undefined, body: Buffer.alloc(0) }),
     },
     forwardsWrites: true,
+    hold: { isActive: false, noteRejection: () => undefined },
     hasSource: () => true,
     report,
   });
@@ -83,6 +84,7 @@ test('a write that the leader does not append is a problem until another one arr
     link: link as unknown as SourceLink,
     http: { urlOf: vi.fn(), post: vi.fn() },
     forwardsWrites: true,
+    hold: { isActive: false, noteRejection: () => undefined },
     hasSource: () => true,
     report,
   });

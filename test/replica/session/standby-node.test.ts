@@ -138,6 +138,7 @@ function newStandby({
     findErasedPromotion: async () => 1_000,
     logger: pino({ enabled: false }),
     forward: undefined,
+    hold: { isActive: false, noteRejection: () => undefined },
     isSourceLost: () => false,
     requestId: () => 1n,
     onCompaction: () => undefined,

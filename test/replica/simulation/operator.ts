@@ -99,6 +99,7 @@ export class Operator {
       this.stopInstanceWithoutSnapshot();
       await this.#finishHalfPromotion();
       await this.#failBackIfPromoted();
+      await this.#confirmCleanup();
       if (!((await world.until(isHealthy, RETRY_MS)) && (await this.#probe()) && isHealthy()))
         continue;
       world.invariants.converged();
@@ -127,6 +128,12 @@ export class Operator {
       instance.exitError = undefined;
       if (this.isBusy) await insist(world, STANDBY_ONLY, world.otherThan(this.#sourceOf(instance)));
     }
+  }
+
+  async #confirmCleanup(): Promise<void> {
+    for (const instance of this.instances)
+      if (instance.status?.replica?.write_hold)
+        await this.#post(instance, 'promote/undo/confirm', {});
   }
 
   async #failBackIfPromoted(): Promise<void> {

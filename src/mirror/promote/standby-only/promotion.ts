@@ -8,6 +8,7 @@ import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts'
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { retry } from '../../../base/util/retry.ts';
+import { checkpointKey } from '../../../checkpoint/checkpoint.ts';
 import { promotionOf } from '../../../checkpoint/opening.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
@@ -26,6 +27,7 @@ import { RehearsalMarker } from '../../rehearsal/marker.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
 import { announcePrimary } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
+import { suspectLeftovers } from '../leftover-check.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { PromotionReadiness } from '../readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
@@ -70,7 +72,7 @@ export class StandbyOnlyPromotion {
   #isRecording = false;
   #wasOpen = false;
   #seconds: number | undefined;
-  #compactionWarnings: readonly string[] = [];
+  #sideWarnings: readonly string[] = [];
   #recordWarnings: PromotionStatus['warnings'] = [];
   #error: SyncerError | undefined;
 
@@ -110,7 +112,7 @@ export class StandbyOnlyPromotion {
       ...verdict,
       warnings: [
         ...verdict.warnings,
-        ...this.#compactionWarnings.map(text => ({ text })),
+        ...this.#sideWarnings.map(text => ({ text })),
         ...this.#recordWarnings,
       ],
       ...refusal,
@@ -150,13 +152,16 @@ export class StandbyOnlyPromotion {
       clusterId === undefined
         ? findOnlyRecord(client, this.#prefix)
         : readRecord(client, this.#prefix, clusterId);
-    this.#observe(await finding);
+    const stored = await finding;
+    this.#observe(stored);
     this.#wasOpen = this.#isOpen;
     try {
       if (!this.#wasOpen) {
+        const access = { client, checkpointKey: checkpointKey(this.#prefix, stored.clusterId) };
+        const leftovers = await suspectLeftovers(access, stored.checkpoint);
         const checking = checkDestinationCompaction(this.#context, undefined, stopped);
         await this.#promote(client, AbortSignal.any([stopped, this.#cancelled.signal]));
-        this.#compactionWarnings = await checking;
+        this.#sideWarnings = [...leftovers, ...(await checking)];
       } else if (!this.#request.dryRun) await this.#announce(client, stopped);
       this.#enter('done');
     } catch (thrown) {

@@ -1,4 +1,5 @@
 import { formatCountOf } from '../../../base/util/units.ts';
+import type { LeftoverStatus } from './cleanup-status.ts';
 
 /** Mirror mode: whether other clients have changed replicated keys at the destination. */
 export interface AuditStatus {
@@ -13,6 +14,7 @@ export interface AuditStatus {
   readonly failure?: string | undefined;
   /** After a failback: a key that a client has put within the pair's scope, and that the source lacks. */
   readonly stray_put?: { readonly key: string; readonly seconds: number } | undefined;
+  readonly leftovers?: LeftoverStatus | undefined;
 }
 
 export function describeChangedKeys({ changed_keys, examples }: AuditStatus): string {

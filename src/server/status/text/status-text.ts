@@ -1,6 +1,7 @@
 import { formatBytes, formatCount, formatEntries } from '../../../base/util/units.ts';
 import { describeHistory } from '../../../history/record/status.ts';
 import { describeStep, describeStepProgress, type PromotionStatus } from '../../promotion/types.ts';
+import { CONFIRM_CLEANUP, describeAttempts } from '../fields/cleanup-status.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
 import type { HaStatus } from '../fields/ha-status.ts';
 import { describeOldSource } from '../fields/old-source-status.ts';
@@ -333,8 +334,12 @@ function describePeer(peer: Status['source']['peers'][number]): string {
 
 function describeForwarding({
   forwards_writes,
+  write_hold,
 }: NonNullable<Status['replica']>): string | undefined {
   if (forwards_writes === undefined) return undefined;
+  if (write_hold?.suspends_forwarding)
+    return `off until ${CONFIRM_CLEANUP}; ${describeAttempts(write_hold)}`;
+  if (write_hold) return `off; since the rehearsal, ${describeAttempts(write_hold)}`;
   return forwards_writes ? "on: the standby's clients can write to the source" : 'off';
 }
 

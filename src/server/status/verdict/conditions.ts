@@ -9,6 +9,12 @@ import {
 import { CLOSED } from '../../../clusters/primary/record.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
 import { describeChangedKeys } from '../fields/audit-status.ts';
+import {
+  describeHold,
+  describeLeftovers,
+  RELEASE_HOLD,
+  REMOVE_LEFTOVERS,
+} from '../fields/cleanup-status.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
 import {
   describeOldSource,
@@ -182,6 +188,7 @@ function checkKeys(status: Status): ReturnType<Check> {
     audit !== undefined &&
       audit.changed_keys > 0 &&
       coded(status, 'CHECK_DIFFERENT', describeChangedKeys(audit)),
+    audit?.leftovers && unmet(describeLeftovers(audit.leftovers), REMOVE_LEFTOVERS),
     check !== undefined &&
       check.differences > 0 &&
       unmet(`the last check found ${formatCount(check.differences)} differences`, repair),
@@ -209,7 +216,9 @@ function findStrayClient({ audit }: Status): Finding | undefined {
 }
 
 function checkForwarding(status: Status): ReturnType<Check> {
+  const hold = status.replica?.write_hold;
   return [
+    hold?.suspends_forwarding && unmet(describeHold(hold), RELEASE_HOLD),
     ...problemsOf(status, code => FORWARDING_PROBLEMS.includes(code)),
     status.replica?.forwards_writes === true && met('no forwarded request is failing'),
   ];

@@ -1,0 +1,63 @@
+import * as z from 'zod';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
+import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+
+const FORMAT = 1;
+/** Of each kind, so that the record fits into one request. */
+const MAX_ITEMS = 5_000;
+
+/** In decimal, and signed as in etcd's API. */
+export const LEASE_IDS = z.array(z.string().regex(/^-?\d{1,19}$/));
+
+const RECORD = z.object({
+  format: z.literal(FORMAT),
+  /** The checkpoint's. A failback or `resync` changes it, and so voids the record. */
+  history: NATURAL.optional(),
+  /** Keys that were put after this revision of the standby may be the test's. */
+  revision: NATURAL,
+  /** What was added during the rehearsal and not removed: see `digestOf`. */
+  auth: z.array(z.string()),
+  leases: LEASE_IDS,
+});
+
+export type LeftoverRecord = Omit<z.infer<typeof RECORD>, 'format'>;
+
+/** The key CHECKPOINT/leftovers, which exists from a rehearsal's end until `promote --confirm-cleanup`. */
+export class LeftoverStore {
+  readonly #client: EtcdClient;
+  readonly #key: Uint8Array;
+
+  constructor(client: EtcdClient, checkpointKey: ByteString) {
+    this.#client = client;
+    this.#key = fromByteString(`${checkpointKey}/leftovers` as ByteString);
+  }
+
+  async read({ history }: Pick<Checkpoint, 'history'> = {}): Promise<LeftoverRecord | undefined> {
+    const { kvs } = await this.#client.range({ key: this.#key });
+    const record = decodeJson(RECORD, kvs[0]?.value ?? EMPTY_BYTES);
+    return record?.history === history ? record : undefined;
+  }
+
+  /** Keeps what earlier rehearsals have left. */
+  async add(record: LeftoverRecord): Promise<void> {
+    const earlier = (await this.read(record)) ?? record;
+    const union = (kind: 'auth' | 'leases'): string[] =>
+      [...new Set([...record[kind], ...earlier[kind]])].slice(0, MAX_ITEMS);
+    const merged = {
+      format: FORMAT,
+      history: record.history,
+      revision: Math.min(record.revision, earlier.revision),
+      auth: union('auth'),
+      leases: union('leases'),
+    };
+    await this.#client.put({ key: this.#key, value: Buffer.from(JSON.stringify(merged)) });
+  }
+
+  /** Returns false if there was no record. */
+  async remove(): Promise<boolean> {
+    return toNumber((await this.#client.deleteRange({ key: this.#key })).deleted) > 0;
+  }
+}

@@ -1,0 +1,193 @@
+import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { FROM_KEY } from '../../base/model/ranges.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { visibleLeaseIds } from '../../etcd/client/leases.ts';
+import { keyPages } from '../../etcd/paging/key-pages.ts';
+import { quote } from '../../etcd/wire/describe.ts';
+import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
+import type { Change } from '../../old-source/change.ts';
+import type { LeftoverStatus } from '../../server/status/fields/cleanup-status.ts';
+import { renamedAuth } from '../writer/planner/renamed-auth.ts';
+import { describeItem, digestOf, itemsOf, readAuthStore } from './auth-items.ts';
+import { type LeftoverRecord, LeftoverStore } from './leftover-record.ts';
+import { type CheckpointAccess, writerOf } from './marks.ts';
+import type { States } from './suspects.ts';
+
+/** Of each kind. Further keys are searched for once these are gone. */
+const NAMES_SHOWN = 10;
+const MAX_NAME_BYTES = 200;
+/** Reading users and roles takes a raft entry for each. */
+const AUTH_INTERVAL_MS = 10_000;
+export const ALL_KEYS: readonly ByteString[] = ['' as ByteString];
+
+export interface LeftoverOptions extends CheckpointAccess {
+  readonly filter: KeyFilter;
+  readonly states: States;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Tracks what the standby has gained since a rehearsal began, and the source lacks: what the undo had
+ * to leave, and keys that a client has put since. It deletes nothing.
+ */
+export class Leftovers {
+  /** True while there may be keys that `add` was not given. */
+  needsScan: boolean;
+  /** All keys, if the login may read them. */
+  readonly prefixes: readonly ByteString[];
+  status: LeftoverStatus | undefined;
+  readonly #options: LeftoverOptions;
+  readonly #record: LeftoverRecord;
+  readonly #skipsAuth: boolean;
+  readonly #keys = new Set<ByteString>();
+  #leases: readonly bigint[];
+  #auth: readonly string[] = [];
+  #authDueMs = 0;
+
+  /** Returns undefined unless a rehearsal has ended, and its cleanup is not confirmed. */
+  static async open(
+    options: LeftoverOptions,
+    checkpoint: Checkpoint,
+  ): Promise<Leftovers | undefined> {
+    const { client, checkpointKey, filter } = options;
+    const record = await new LeftoverStore(client, checkpointKey).read(checkpoint);
+    if (record === undefined) return undefined;
+    const first = fromByteString(FROM_KEY);
+    const all = await unlessDenied(
+      client.range({ key: first, range_end: first, count_only: true }),
+    );
+    return new Leftovers(options, record, checkpoint, all ? ALL_KEYS : filter.destinationPrefixes);
+  }
+
+  private constructor(
+    options: LeftoverOptions,
+    record: LeftoverRecord,
+    { audited, skipsAuth = false }: Checkpoint,
+    prefixes: readonly ByteString[],
+  ) {
+    this.#options = options;
+    this.#record = record;
+    this.#skipsAuth = skipsAuth;
+    this.#leases = record.leases.map(BigInt);
+    this.prefixes = prefixes;
+    this.needsScan = !audited?.revision;
+  }
+
+  /** While this is true, the checkpoint must not say that the writes so far have been examined. */
+  get mayHaveKeys(): boolean {
+    return this.needsScan || this.#keys.size > 0;
+  }
+
+  async isAccepted(): Promise<boolean> {
+    const { client, checkpointKey } = this.#options;
+    return (await new LeftoverStore(client, checkpointKey).read(this.#record)) === undefined;
+  }
+
+  add({ key, value, revision }: Change): void {
+    if (value === undefined) this.#keys.delete(key);
+    else if (this.#keys.has(key) || !this.#isCandidate(key, revision)) return;
+    else if (this.#keys.size < NAMES_SHOWN) this.#keys.add(key);
+    else this.needsScan = true;
+  }
+
+  /** Brings `status` up to date. */
+  async update(): Promise<void> {
+    await this.#verifyKeys();
+    if (this.needsScan && this.#keys.size === 0) await this.#scan();
+    await this.#verifyLeases();
+    await this.#verifyAuth();
+    const found = summarize(this.#auth, [...this.#keys], this.#leases);
+    this.status = found && { ...found, more: found.more || this.needsScan };
+  }
+
+  #isCandidate(key: ByteString, revision: number): boolean {
+    const { filter, states, signal } = this.#options;
+    signal.throwIfAborted();
+    if (revision <= this.#record.revision || key.startsWith(filter.checkpointPrefix)) return false;
+    if (!filter.isTarget(key)) return true;
+    const sourceKey = filter.unmap(key);
+    return !(states.resolved.getKeyHead(sourceKey) ?? states.confirmed.getKeyHead(sourceKey));
+  }
+
+  async #scan(): Promise<void> {
+    const keys = await findKeys(this.#options.client, this.prefixes, (key, { mod_revision }) =>
+      this.#isCandidate(key, toNumber(mod_revision)),
+    );
+    for (const key of keys) this.#keys.add(key);
+    this.needsScan = keys.length > NAMES_SHOWN;
+    await this.#verifyKeys();
+  }
+
+  /** Neither state has a replicated key that was created and deleted by entries in flight. */
+  async #verifyKeys(): Promise<void> {
+    const { client } = this.#options;
+    const verify = async (key: ByteString): Promise<void> => {
+      const { kvs } = await client.range({ key: fromByteString(key), keys_only: true });
+      const revision = toNumber(kvs[0]?.mod_revision);
+      if (!this.#isCandidate(key, revision) || (await writerOf(this.#options, revision)) === 'pair')
+        this.#keys.delete(key);
+    };
+    await Promise.all([...this.#keys].map(verify));
+  }
+
+  async #verifyLeases(): Promise<void> {
+    if (this.#leases.length === 0) return;
+    const { client, states, signal } = this.#options;
+    const existing = await visibleLeaseIds(client, () => this.#leases);
+    signal.throwIfAborted();
+    this.#leases = this.#leases.filter(id => existing.has(id) && !states.resolved.getLease(id));
+  }
+
+  async #verifyAuth(): Promise<void> {
+    if (this.#record.auth.length === 0 || performance.now() < this.#authDueMs) return;
+    const { client, states, filter, signal } = this.#options;
+    const existing = await unlessDenied(readAuthStore(client));
+    signal.throwIfAborted();
+    const replicated = this.#skipsAuth ? [] : itemsOf(renamedAuth(states.resolved.auth, filter));
+    const added = new Set(this.#record.auth);
+    for (const item of replicated) added.delete(digestOf(item));
+    const left = existing && itemsOf(existing).filter(item => added.has(digestOf(item)));
+    this.#auth = left?.map(describeItem) ?? ['users or roles that --dest-user may not read'];
+    this.#authDueMs =
+      this.#auth.length > 0 ? performance.now() + AUTH_INTERVAL_MS : Number.POSITIVE_INFINITY;
+  }
+}
+
+/** Returns the first keys that match: at most one more than `summarize` names. */
+export async function findKeys(
+  client: Pick<EtcdClient, 'range'>,
+  prefixes: readonly ByteString[],
+  matches: (key: ByteString, found: pb.IKeyValue) => boolean,
+): Promise<ByteString[]> {
+  const keys: ByteString[] = [];
+  const pages = keyPages({
+    prefixes,
+    after: '' as ByteString,
+    keysOnly: true,
+    range: request => client.range(request),
+    retry: attempt => attempt(),
+    nameOf: (key, found) => (matches(key, found) ? key : undefined),
+  });
+  for await (const page of pages)
+    for (const [key] of page) if (keys.push(key) > NAMES_SHOWN) return keys;
+  return keys;
+}
+
+/** Returns undefined if there is nothing to name. */
+export function summarize(
+  auth: readonly string[],
+  keys: readonly ByteString[],
+  leases: readonly bigint[],
+): LeftoverStatus | undefined {
+  const kinds = [
+    auth,
+    keys.map(key => `key ${quote(key.slice(0, MAX_NAME_BYTES))}`),
+    leases.map(id => `lease ${id.toString(16)}`),
+  ];
+  const names = kinds.flatMap(each => each.slice(0, NAMES_SHOWN));
+  return names.length === 0 ? undefined : { names, more: names.length < kinds.flat().length };
+}

@@ -1,0 +1,43 @@
+// @module-tag ci
+
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { REHEARSE, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
+
+const CONFIRM = ['promote', '--confirm-cleanup'];
+
+test("a rehearsal's clients cannot write to the source until the operator confirms", async () => {
+  await using pair = await startPair(['--mode=replica', '--forward-writes']);
+  const { source, standby, syncer, command } = pair;
+  const restart = async (meanwhile?: () => void): Promise<void> => {
+    await syncer.kill('SIGTERM');
+    meanwhile?.();
+    syncer.start();
+    await syncer.caughtUp();
+  };
+  const lease = (await source.etcdctl(['lease', 'grant', '600'])).split(' ')[1];
+  await run(source, `put config production --lease=${lease}`);
+  syncer.start();
+  await syncer.caughtUp();
+  expect(await command(REHEARSE)).toContain('--confirm-cleanup');
+  await run(standby, 'put config test');
+  expect(await command(UNDO)).toMatch(/received writes.*is undone.*--confirm-cleanup/s);
+
+  for (const write of ['del config', `lease revoke ${lease}`, 'compact 2', 'role add testers'])
+    await expect(run(standby, write)).rejects.toThrow('permission not given');
+  expect(await command(['switchover', '--dry-run'], 3)).toContain('left from the rehearsal');
+
+  // Without its record of the rehearsal, the instance has only the standby to tell it.
+  await restart(() => rmSync(join(syncer.dataDir, 'switchover.json')));
+  await expect(run(standby, 'put config test')).rejects.toThrow('permission not given');
+  await syncer.until(({ verdict }) => verdict?.text.includes('a client tried to write') === true);
+  expect(await command(CONFIRM, 2)).toContain('add --yes');
+  expect(await command([...CONFIRM, '--yes'])).toContain('can write to the source again');
+  await run(standby, 'put confirmed 1');
+  await restart();
+  await run(standby, 'put continued 1');
+  expect(await source.etcdctl(['get', 'con', '--prefix', '--print-value-only'])).toBe(
+    'production\n1\n1\n',
+  );
+});
