@@ -13,6 +13,7 @@ import { FailoverReadiness } from './control/failover-readiness.ts';
 import { findOldSource } from './control/find-old-source.ts';
 import { PromotionReview } from './control/promotion-review.ts';
 import { SwitchoverRequests } from './control/switchover-requests.ts';
+import { UndoReadiness } from './control/undo-readiness.ts';
 import { UndoRequests } from './control/undo-requests.ts';
 import { type ProcessRole, roleOf } from './core/role.ts';
 import { failbackRoutes } from './failback/routes.ts';
@@ -42,6 +43,7 @@ export class ReplicaMode implements Mode {
   readonly #controller: Controller;
   readonly #switchovers: SwitchoverRequests;
   readonly #undos: UndoRequests;
+  readonly #undoReadiness: UndoReadiness;
   readonly #failover: FailoverReadiness;
   readonly #oldSource: OldSourceMonitor;
   readonly #review: PromotionReview;
@@ -54,7 +56,8 @@ export class ReplicaMode implements Mode {
     this.#controller = controller;
     this.#switchovers = new SwitchoverRequests(context, controller);
     this.#undos = new UndoRequests(context, controller);
-    this.#failover = new FailoverReadiness(context, controller, this.#undos);
+    this.#undoReadiness = new UndoReadiness(controller);
+    this.#failover = new FailoverReadiness(context, controller, this.#undos, this.#undoReadiness);
     this.#oldSource = new OldSourceMonitor(context.logger, () => findOldSource(controller));
     this.#review = new PromotionReview(controller);
     this.#leader = new LeaderProbe(() =>
@@ -105,7 +108,11 @@ export class ReplicaMode implements Mode {
       ...status,
       // The session of a rehearsal's failover takes a moment to stop.
       ...(isOpen && direction?.protection === undefined && { phase: 'rehearsing' }),
-      rehearsal: rehearsal && { ...rehearsal, lacks_base },
+      rehearsal: rehearsal && {
+        ...rehearsal,
+        lacks_base,
+        undo_blocker: this.#undoReadiness.blocker,
+      },
       member_lists: { source, destination: { ...destination, leader: this.#leader.leader } },
       undo: operations.undoStatus,
       switchover: this.#switchovers.status,
@@ -140,6 +147,7 @@ export class ReplicaMode implements Mode {
   async run(): Promise<void> {
     await using _oldSource = this.#oldSource.start();
     await using _leader = this.#leader.start();
+    await using _undo = this.#undoReadiness.start();
     await using _failover = this.#failover.start();
     await using _review = this.#review.start();
     await this.#controller.run();

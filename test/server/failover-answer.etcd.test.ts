@@ -109,19 +109,6 @@ test('a mirror can fail over although it reaches only one of three healthy membe
   await succeed(syncer, 'promote --accept-loss');
 });
 
-test('a learner that a rehearsal adds to a replica standby blocks a failover until it is removed', async () => {
-  const { source, standby, syncer } = await replicating('replica');
-  await succeed(syncer, 'promote --rehearsal --yes');
-  const url = `--peer-urls=http://127.0.0.1:${await freePort()}`;
-  const added = await standby.etcdctl(['member', 'add', 'extra', '--learner', url]);
-  await expectNo(syncer, /has a learner/);
-  await syncer.until(({ verdict }) => verdict?.state === 'bad' && verdict.side === 'destination');
-  await standby.etcdctl(['member', 'remove', /Member +(\w+)/.exec(added)?.[1] ?? '']);
-  await kill(source);
-  await expectYes(syncer);
-  await succeed(syncer, 'promote --accept-loss');
-});
-
 longTest('a passive replica instance answers, also when it is left alone', async () => {
   await using ha = await HaInstances.create({ programs, size: 1 });
   await ha.pair.source.etcdctl(['put', 'first', '1']);
@@ -153,38 +140,35 @@ longTest(
 
 /** Returns a function that frees the space again. */
 function fill(disk: SmallDisk): () => void {
-  const ballast = join(disk.dataDir, 'ballast');
+  const filler = join(disk.dataDir, 'filler');
   disk.resize(100);
-  expect(() => writeFileSync(ballast, Buffer.alloc(100 * 2 ** 20))).toThrow('ENOSPC');
+  expect(() => writeFileSync(filler, Buffer.alloc(100 * 2 ** 20))).toThrow('ENOSPC');
   return () => disk.resize(600);
 }
 
+longTest("a full disk blocks a replica's failover", { tags: ['tmpfs'] }, async () => {
+  using disk = SmallDisk.mount(600);
+  const { source, syncer } = await replicating('replica', { dataDir: disk.dataDir });
+  await kill(source);
+  const free = fill(disk);
+  await expectNo(syncer, /ENOSPC/);
+  free();
+  await expectYes(syncer);
+  await succeed(syncer, 'promote --accept-loss');
+});
+
 for (const state of ['replicating', 'rehearsing']) {
-  const withoutSource = async (mode: ModeName, { dataDir }: SmallDisk): Promise<Syncer> => {
-    const { source, syncer } = await replicating(mode, { dataDir });
+  const withoutSource = async ({ dataDir }: SmallDisk): Promise<Syncer> => {
+    const { source, syncer } = await replicating('mirror', { dataDir });
     if (state === 'rehearsing') await succeed(syncer, 'promote --rehearsal --yes');
     await expectYes(syncer);
     await kill(source);
     return syncer;
   };
 
-  longTest(
-    `a full disk blocks a replica's failover while ${state}`,
-    { tags: ['tmpfs'] },
-    async () => {
-      using disk = SmallDisk.mount(600);
-      const syncer = await withoutSource('replica', disk);
-      const free = fill(disk);
-      await expectNo(syncer, /ENOSPC/);
-      free();
-      await expectYes(syncer);
-      await succeed(syncer, 'promote --accept-loss');
-    },
-  );
-
   longTest(`a mirror fails over with a full disk while ${state}`, { tags: ['tmpfs'] }, async () => {
     using disk = SmallDisk.mount(600);
-    const syncer = await withoutSource('mirror', disk);
+    const syncer = await withoutSource(disk);
     fill(disk);
     await syncer.until(({ workspace }) => workspace?.free_bytes === 0 && workspace.seconds > 4);
     await expectYes(syncer);

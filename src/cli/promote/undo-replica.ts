@@ -1,5 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { SavedChanges } from '../../old-source/save.ts';
+import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import { UNDO_PATHS } from '../../replica/rehearsal/routes.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
@@ -63,7 +63,7 @@ async function followUndo(
   running: RunningSyncer,
   { started_at }: UndoStatus,
   signal: AbortSignal,
-): Promise<SavedChanges> {
+): Promise<SaveOutcome> {
   const print = stepPrinter(process.stderr);
   return await follow(running, { ...POLLING, signal }, status => {
     if (status === undefined || status.phase === 'starting') return undefined;
@@ -74,6 +74,7 @@ async function followUndo(
       throw new SyncerError('INTERRUPTED', text);
     }
     if (undo.step === 'completed' && undo.saved) return undo.saved;
+    if (undo.step === 'completed' && undo.unsaved) return { unsaved: undo.unsaved };
     if (undo.step === 'completed')
       throw new SyncerError('INTERRUPTED', 'a failover has ended the rehearsal');
     if (undo.step === 'rolled-back')

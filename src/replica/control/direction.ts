@@ -125,7 +125,8 @@ export class Direction {
   }
 
   get isReady(): boolean {
-    if (this.protection !== undefined) return this.protection.hasBase;
+    if (this.protection !== undefined)
+      return this.protection.hasBase && this.protection.reserves.blocker === undefined;
     const { phase, destination, ha } = this.status();
     if (ha?.standby?.warm === true) return true;
     const isReplicating = (this.context.promotions.current?.phase ?? phase) === 'replicating';

@@ -16,6 +16,7 @@ import { describeFailoverBlocker } from '../promote/failover-blocker.ts';
 import { settle } from '../recovery/survey.ts';
 import type { Controller } from './controller.ts';
 import { PlanCache } from './plan-cache.ts';
+import type { UndoReadiness } from './undo-readiness.ts';
 import type { UndoRequests } from './undo-requests.ts';
 import { answerWithoutSession } from './without-session.ts';
 
@@ -31,9 +32,16 @@ export class FailoverReadiness {
   readonly #controller: Controller;
   readonly #poll: Poll<SyncerError | undefined>;
   readonly #plans: PlanCache;
+  readonly #undo: UndoReadiness;
   #peers: PeerClient | undefined;
 
-  constructor(context: ModeContext, controller: Controller, undos: UndoRequests) {
+  constructor(
+    context: ModeContext,
+    controller: Controller,
+    undos: UndoRequests,
+    undo: UndoReadiness,
+  ) {
+    this.#undo = undo;
     this.#context = context;
     this.#controller = controller;
     this.#plans = new PlanCache(() => undos.planFailover());
@@ -102,7 +110,8 @@ export class FailoverReadiness {
     await requireRoomForRecords(this.#context.config.dataDir.path);
     // A failover does not plan a running undo again, and nothing else may use the standby then.
     if (this.#controller.state.undo?.isOwnUndo !== false) return undefined;
-    return await this.#plans.refusalFor(await this.#readMembership(), performance.now());
+    const inputs = `${await this.#readMembership()} ${this.#undo.blocker}`;
+    return await this.#plans.refusalFor(inputs, performance.now());
   }
 
   /** Sums up which members respond, and what they list. They answer from memory, without a login. */

@@ -65,7 +65,8 @@ export class Operations {
     }
     if (this.#undo === undefined) return undefined;
     const { step, started_at, waiting_for, error } = this.#undo.status;
-    return { step, started_at, waiting_for, error, saved: this.#undo.steps.saved };
+    const { saved, unsaved } = this.#undo.steps;
+    return { step, started_at, waiting_for, error, saved, unsaved };
   }
 
   get failbackState(): State['failback'] {

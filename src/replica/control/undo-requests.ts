@@ -63,7 +63,7 @@ export class UndoRequests implements UndoApi {
   }
 
   async begin(overwrite: bigint, isConfirmed: boolean): Promise<UndoStatus | undefined> {
-    await this.#begin(false, ({ promotion: { standby }, doubt }) => {
+    await this.#begin({ isFailover: false }, ({ promotion: { standby }, doubt }) => {
       if (doubt !== undefined && !isConfirmed) throw refused(doubt);
       if (standby !== overwrite)
         throw refused(`the standby is cluster ${formatId(standby)}, not ${formatId(overwrite)}`);
@@ -78,45 +78,61 @@ export class UndoRequests implements UndoApi {
   /** The promotion waits until the undo has ended. */
   failOver(request: PromotionRequest): void {
     const waiting = this.#controller.enqueuePromotion(request);
-    const work = request.dryRun ? this.#assess(waiting) : this.#clearWayFor(waiting);
+    const work = request.dryRun
+      ? this.#assess(waiting, request)
+      : this.#clearWayFor(waiting, request);
     work.catch((error: unknown) => waiting.refuse(toOperationError(error)));
   }
 
-  /** Throws what would refuse the failover. The dry run and /status ask this too. */
-  async planFailover(): Promise<Planned> {
+  /**
+   * Throws what would refuse the failover. The dry run and /status ask this too.
+   *
+   * @param standbyId --cluster-id, which replaces a missing proof
+   */
+  async planFailover(standbyId?: string): Promise<Planned> {
     await requireRoomForRecords(this.#context.config.dataDir.path);
     const planned = await this.#requirePlan(true);
-    if (planned.blockers.length > 0) throw refused(planned.blockers.join('; '), true);
+    const id = formatId(planned.promotion.standby);
+    if (standbyId !== undefined && standbyId !== id)
+      throw refused(`the standby is cluster ${id}, not ${standbyId}`, true);
+    const blockers = [standbyId === undefined && planned.doubt, ...planned.blockers].filter(
+      Boolean,
+    );
+    if (blockers.length > 0) throw refused(blockers.join('; '), true);
     return planned;
   }
 
-  async #assess(waiting: WaitingPromotion): Promise<void> {
+  async #assess(waiting: WaitingPromotion, { standbyId }: PromotionRequest): Promise<void> {
     await this.#controller.rehearsals.review();
-    const { promotion } = await this.planFailover();
+    const { promotion, warnings } = await this.planFailover(standbyId);
     const { received = 0, committed = 0 } = this.#controller.direction?.status().positions ?? {};
     waiting.finishDryRun({
       cluster_id: formatId(promotion.source),
       destination: this.#controller.store.current.config.standbyPeers.join(),
-      warnings: [{ text: DISCARDS }],
+      warnings: [DISCARDS, ...warnings].map(text => ({ text })),
       ...{ received, committed, confirmed: committed },
     });
   }
 
-  async #clearWayFor(waiting: WaitingPromotion): Promise<void> {
+  async #clearWayFor(waiting: WaitingPromotion, { standbyId }: PromotionRequest): Promise<void> {
     const { operations, rehearsals } = this.#controller;
     waiting.reason = DISCARDS;
     await rehearsals.review();
-    await this.#begin(true, () => {
+    await this.#begin({ isFailover: true, standbyId }, ({ warnings }) => {
       if (waiting.isFinished) throw new SyncerError('PROMOTE_CALLED_OFF', 'it was cancelled');
       // The standby's clients would otherwise keep their watches on data that has gone.
       waiting.isCancellable = false;
+      waiting.reason = [DISCARDS, ...warnings].join('; ');
     });
     if (operations.undo?.steps.isRehearsal === false)
       await operations.undo.abort('a failover was requested');
   }
 
   /** @param confirm throws to keep a new undo from starting */
-  async #begin(isFailover: boolean, confirm: (planned: Planned) => void): Promise<void> {
+  async #begin(
+    { isFailover, standbyId }: { isFailover: boolean; standbyId?: string | undefined },
+    confirm: (planned: Planned) => void,
+  ): Promise<void> {
     const { operations, rehearsals } = this.#controller;
     if (operations.undo !== undefined) {
       if (rehearsals.outdated === undefined) return;
@@ -124,7 +140,7 @@ export class UndoRequests implements UndoApi {
     }
     await this.#controller.begin(
       isFailover ? 'fail-over' : 'undo',
-      () => (isFailover ? this.planFailover() : this.#requirePlan(false)),
+      () => (isFailover ? this.planFailover(standbyId) : this.#requirePlan(false)),
       async planned => {
         const { promotion, adoption, blockers } = planned;
         if (blockers.length > 0) throw refused(blockers.join('; '), isFailover);
@@ -167,8 +183,8 @@ export class UndoRequests implements UndoApi {
     const protection = this.#controller.direction?.protection;
     const blockers = [
       blocker,
-      isFailover && doubt,
       ...checked.blockers,
+      protection?.reserves.blocker,
       isFailover &&
         protection?.hasBase === false &&
         "this instance has no copy of the source's data: use another one, or promote the rehearsal's data with --standby-only --accept-incomplete",

@@ -54,6 +54,7 @@ export class DirectionStore {
   }
 
   async write(record: SwitchoverRecord): Promise<void> {
+    if (this.#record.undo?.promotion) await this.#context.config.dataDir.ballast.makeRoom();
     await this.#file.write(record);
     this.#use(record);
   }

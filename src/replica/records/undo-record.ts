@@ -40,6 +40,8 @@ const PROMOTION = z.object({
 
 const PENDING = z.object({
   real: z.array(MEMBER).readonly(),
+  /** The members to remove first: see ../rehearsal/members.ts. */
+  extras: z.array(MEMBER).readonly().optional(),
   virtual: z.array(MEMBER).readonly(),
   /** See `neutralResponse` in core/adoption.ts. */
   termLimit: NATURAL,
@@ -56,8 +58,9 @@ const PENDING = z.object({
   isOffline: z.boolean().optional(),
   /** The standby's revision behind the fence, once it may be overwritten. */
   revision: NATURAL.optional(),
-  /** Absent then only if a failover could not save the data. */
   saved: SAVED_CHANGES.optional(),
+  /** In place of `saved`: why a rehearsal's writes are discarded without a copy. */
+  unsaved: z.string().optional(),
 });
 
 export const UNDO_RECORD = z.object({

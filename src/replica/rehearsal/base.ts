@@ -3,7 +3,6 @@ import { join } from 'node:path';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
-import { requireFreeSpace } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -148,7 +147,6 @@ export class Base {
       { reason: this.index === undefined ? 'this instance has none' : 'the log is filling up' },
       'downloading a snapshot from the source for the rehearsal, because neither the history nor another instance has one',
     );
-    await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
     const policy = transferPolicyOf(this.#context);
     const file = await saveSnapshot({ client, sizes: source.sizes, dir, policy, signal });
     try {

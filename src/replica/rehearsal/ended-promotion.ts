@@ -39,6 +39,7 @@ export async function reopen(
 
 /** Call this once the standby has been seeded, by this instance or another. */
 export async function forgetPromotion(dataDir: DataDir): Promise<void> {
+  await dataDir.ballast.release();
   await dataDir.standbySaved.remove();
   for (const path of [dataDir.promotionFacts, dataDir.standbySnapshot])
     await rm(path, { force: true });

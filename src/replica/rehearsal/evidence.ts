@@ -9,6 +9,8 @@ import {
 } from '../../clusters/overwrite/guard.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
+import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
@@ -17,7 +19,8 @@ import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
 import { askMajority, sealOf, type Trace, traceAt } from '../adoption/trace.ts';
 import { hasPublished } from '../cluster/attributes.ts';
-import { isVirtual } from '../cluster/standby-cluster.ts';
+import { isOwn } from '../cluster/own-members.ts';
+import { isOwnLearner, isVirtual } from '../cluster/standby-cluster.ts';
 import { type Ending, isSameEnding } from '../core/ending.ts';
 import { wasLedSince } from '../core/terms.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
@@ -76,16 +79,17 @@ export async function readUndoEvidence(
   ).catch(({ errors }: AggregateError) => {
     throw new SyncerError('STANDBY_UNREACHABLE', errors.map(errorText).join('; '));
   });
-  const isOwn = ({ id }: Member): boolean => pending?.virtual.some(own => own.id === id) === true;
+  const isOfUndo = ({ id }: Member): boolean =>
+    pending?.virtual.some(own => own.id === id) === true;
   const members = listed.filter(
-    each => hasPublished(each) && !(each.isLearner || isVirtual(each) || isOwn(each)),
+    each => hasPublished(each) && !(each.isLearner || isVirtual(each) || isOfUndo(each)),
   );
   const ports = new PeerPorts(http, promotion.standby, logger);
   const traceOf = async (id: bigint | undefined): Promise<Trace | undefined> =>
     id === undefined ? undefined : await askMajority(members, at => traceAt(ports, at, id));
   const holderAt = async (member: Member): Promise<UndoEvidence['heldBy']> => {
     const list = await ports.listAt(member);
-    if (list.some(isOwn)) return 'this-undo';
+    if (list.some(isOfUndo)) return 'this-undo';
     return list.some(isVirtual) ? 'another' : undefined;
   };
   const removedId = promotion.removedId ?? (await findRemovedId(config.dataDir, ending));
@@ -98,7 +102,9 @@ export async function readUndoEvidence(
   const keys = heldBy ? undefined : await readKeys(context, { members, http, peerTls }, promotion);
   // A later adoption can reuse the ID, and an earlier release promoted without a seal.
   const isInDoubt =
-    wasLedSince(promotion.term, keys?.term ?? 0) || listed.some(({ isLearner }) => isLearner);
+    wasLedSince(promotion.term, keys?.term ?? 0) || (await hasSyncerLearner(config, listed));
+  // A seeding raises the term. A lower one means that the test has erased or restored the members.
+  const isRebuilt = ending.kind === 'rehearsal' && keys !== undefined && keys.term < promotion.term;
   // From here on, the undo may have erased the trace itself.
   const mayHaveSeeded =
     heldBy === 'this-undo' && (pending?.step === 'seeding' || pending?.step === 'rolling-back');
@@ -106,7 +112,7 @@ export async function readUndoEvidence(
     kind: 'undo',
     isRehearsal: ending.kind === 'rehearsal',
     mark: seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(keys?.mark, target),
-    ...(leader === 'unknown' && !mayHaveSeeded && { trace: 'erased' }),
+    ...(leader === 'unknown' && !(mayHaveSeeded || isRebuilt) && { trace: 'erased' }),
     ...(leader === 'removed' && !isInDoubt && { trace: 'present' }),
     heldBy,
     isPrimary: keys?.isPrimary,
@@ -151,7 +157,7 @@ export function describeObjection(
 ): string {
   if (kind === 'primary') return reason;
   if (kind === 'outdated') return `${reason}. ${OUTDATED_ACTION}`;
-  return `${reason}. If no client depends on it, discard its data with \`etcd-syncer promote --undo --cluster-id=${formatId(standby)}\``;
+  return `${reason}. If no client depends on it, discard its data with \`etcd-syncer promote --undo --cluster-id=${formatId(standby)}\`, or give that option to a failover`;
 }
 
 async function listStandbyAt(http: PeerHttp, url: string, standby: bigint): Promise<ClusterView> {
@@ -159,6 +165,15 @@ async function listStandbyAt(http: PeerHttp, url: string, standby: bigint): Prom
   if (view.clusterId === standby) return view;
   const text = `the standby was cluster ${formatId(standby)}, but ${url} now leads to cluster ${formatId(view.clusterId)}`;
   throw new SyncerError('PEER_CLUSTER_MISMATCH', text);
+}
+
+/** True if an etcd-syncer follows this cluster, as its source. Any other learner is a test's. */
+async function hasSyncerLearner(config: Config, members: readonly Member[]): Promise<boolean> {
+  const learners = members.filter(member => member.isLearner && !hasPublished(member));
+  if (learners.length === 0) return false;
+  const ofOthers = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
+  const urls = [...advertiseUrls(config), ...ofOthers];
+  return learners.some(member => isOwnLearner(member) || isOwn(member, urls));
 }
 
 /** Earlier releases kept the ID only in the leader's record. */

@@ -1,4 +1,4 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { diskSpaceShortage } from '../../base/util/files.ts';
@@ -16,8 +16,10 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { refuseOtherSource } from '../../learner/membership/learner-member.ts';
 import { requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { listMembers, newMemberId } from '../../learner/membership/source-members.ts';
+import { saveWarnings } from '../../old-source/save-rehearsal.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { formatId } from '../../transport/peer-http.ts';
+import type { MemberClients } from '../adoption/member-clients.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { undoName } from '../cluster/undo-mark.ts';
@@ -27,15 +29,18 @@ import { type ClientPort, countWatchers } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { PendingUndo, PromotionToUndo } from '../records/undo-record.ts';
-import { namesOf } from '../recovery/members.ts';
 import { newMarkedId } from '../requests/write-hold.ts';
 import { logInAtDestination } from '../setup/destination.ts';
 import { problemOf } from '../switchover/plan.ts';
+import { describeRemoval, findExtras, requireLeader, requireMembers } from './members.ts';
 
 /* Plans an undo without changing either cluster. */
 
 const WATCHERS_MS = 2_000;
 const WATCHERS_POLL_MS = 100;
+const NOT_READY = 'the standby is not ready: ';
+const RESTORE_LOGIN =
+  "If a client has changed the logins there, restore the password and the root role of etcd-syncer's user, or disable authentication";
 
 export interface UndoRequest {
   readonly promotion: PromotionToUndo;
@@ -49,11 +54,21 @@ export interface UndoRequest {
 
 export interface CheckedUndo {
   /** undefined if the standby could not be inspected, which is a blocker. */
-  readonly adoption: Pick<PendingUndo, 'real' | 'virtual' | 'termLimit'> | undefined;
+  readonly adoption: Pick<PendingUndo, 'real' | 'extras' | 'virtual' | 'termLimit'> | undefined;
   /** The standby's, if it was read. */
   readonly revision?: number | undefined;
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
+}
+
+type Goal = Pick<UndoRequest, 'promotion' | 'isRehearsal' | 'isFailover'>;
+
+interface Membership extends Pick<PendingUndo, 'real' | 'virtual'> {
+  readonly extras: readonly Member[];
+  /** The real members that respond. */
+  readonly responding: readonly Member[];
+  /** False if it lacks a quorum until the undo has removed the extras. */
+  readonly hasLeader: boolean;
 }
 
 export async function planUndo(context: Context, request: UndoRequest): Promise<CheckedUndo> {
@@ -65,7 +80,7 @@ export async function planUndo(context: Context, request: UndoRequest): Promise<
     !interrupted &&
       problemOf(async () => {
         standby = await inspectStandby(context, request);
-      }, 'the standby cannot be saved: '),
+      }, NOT_READY),
     !(isRehearsal || context.config.join) &&
       'the promotion has removed the learner: restart etcd-syncer with --join and --after-promote',
   ]);
@@ -73,17 +88,17 @@ export async function planUndo(context: Context, request: UndoRequest): Promise<
   return { ...standby, blockers: [...blockers, ...standby.blockers] };
 }
 
-/** Returns the members that respond. Throws STANDBY_UNREACHABLE if they are too few. */
-export async function requireMembers(
-  ports: PeerPorts,
-  real: readonly Member[],
-  needsAll: boolean,
-): Promise<readonly Member[]> {
-  const lists = await Promise.allSettled(real.map(member => ports.listAt(member)));
-  const silent = real.filter((_, i) => lists[i]?.status === 'rejected');
-  if (real.length - silent.length >= (needsAll ? real.length : quorumOf(real.length)))
-    return real.filter(member => !silent.includes(member));
-  throw new SyncerError('STANDBY_UNREACHABLE', `start or remove ${namesOf(silent)}`);
+/** The part of the plan for /status: what blocks a rehearsal's undo even after its clients have left. */
+export async function findDamage(
+  context: Context,
+  promotion: PromotionToUndo,
+): Promise<string | undefined> {
+  return await problemOf(async () => {
+    using peers = await openPeerClient(standbyPeerSettings(context.config), context.logger);
+    const request = { promotion, isRehearsal: true, isFailover: false };
+    const { responding, hasLeader } = await inspectMembers(context, peers, request);
+    using _ = hasLeader ? await logIn(context, peers, responding) : undefined;
+  }, NOT_READY);
 }
 
 /** Leaves out the short watches with which etcd-syncer samples a promoted cluster's writes. */
@@ -119,28 +134,22 @@ export async function proveSource(
 
 async function inspectStandby(context: Context, request: UndoRequest): Promise<CheckedUndo> {
   const { config, logger } = context;
-  const { promotion, isFailover } = request;
+  const { promotion, isRehearsal, isFailover } = request;
   using peers = await openPeerClient(standbyPeerSettings(config), logger);
-  const real = await listStandby(config, peers, promotion);
-  const ports = new PeerPorts(peers.http, promotion.standby, logger);
-  const members = await requireMembers(ports, real, !isFailover);
-  const virtual = virtualMembers(config, request, real.length + 1);
-  const blockers =
-    virtual.length > real.length
-      ? []
-      : [
-          `the standby has ${real.length} members, so it needs ${real.length + 1} virtual members: widen --virtual-member-ports or --standby-listen-peer-urls`,
-        ];
+  const { responding, hasLeader, ...members } = await inspectMembers(context, peers, request);
+  const blockers: string[] = [];
+  const warnings = members.extras.map(describeRemoval);
   const planWith = (term: number): CheckedUndo['adoption'] => ({
-    real,
-    virtual,
+    ...members,
     termLimit: termLimitAfter(term),
   });
-  // The rehearsal's clients may have changed the login, or filled the disk.
-  if (isFailover) return { adoption: planWith(promotion.term), blockers, warnings: [] };
+  // A failover does without the login, which a test may have changed. An undo tries it later.
+  if (isFailover || !hasLeader) {
+    warnings.push(...(await saveWarnings(config.dataDir.path, 0)));
+    return { adoption: planWith(promotion.term), blockers, warnings };
+  }
 
-  const { http, tls: peerTls } = peers;
-  using clients = await logInAtDestination(context, { members, http, peerTls });
+  using clients = await logIn(context, peers, responding);
   const { client } = required(clients.all[0], "a member's client");
   const watchers = await countLastingWatchers(
     clients.all.map(({ port }) => port),
@@ -149,7 +158,8 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
   if (watchers > 0) blockers.push(describeOpenWatches(watchers));
   const databaseBytes = toNumber((await client.status()).dbSize);
   const shortage = await diskSpaceShortage(config.dataDir.path, databaseBytes);
-  if (shortage)
+  if (isRehearsal) warnings.push(...(await saveWarnings(config.dataDir.path, databaseBytes)));
+  else if (shortage)
     blockers.push(`the data directory has no room for the standby's data (${shortage})`);
   const { term, revision } = await readHeader(client, FROM_KEY);
   return {
@@ -157,9 +167,45 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
     revision,
     blockers,
     warnings: [
+      ...warnings,
       "the standby returns to the source's revisions: restart any client that has used it",
     ],
   };
+}
+
+/** Throws if the members do not allow the undo. */
+async function inspectMembers(
+  { config, logger }: Context,
+  peers: PeerClient,
+  request: Goal,
+): Promise<Membership> {
+  const { promotion, isRehearsal, isFailover } = request;
+  const listed = await listStandby(config, peers, promotion);
+  const ports = new PeerPorts(peers.http, promotion.standby, logger);
+  const extras = isRehearsal ? await findExtras(ports, listed) : [];
+  const real = listed.filter(member => !extras.includes(member));
+  if (real.some(({ isLearner }) => isLearner))
+    throw new SyncerError('ADOPTION_REFUSED', 'it has a learner: promote or remove that');
+  const responding = await requireMembers(ports, real, !isFailover);
+  const virtual = virtualMembers(config, request, real.length + 1);
+  if (virtual.length <= real.length) {
+    const text = `it has ${real.length} members, so it needs ${real.length + 1} virtual members: remove a member, or widen --virtual-member-ports or --standby-listen-peer-urls`;
+    throw new SyncerError('ADOPTION_REFUSED', text);
+  }
+  const hasLeader = responding.length >= quorumOf(listed.filter(each => !each.isLearner).length);
+  if (hasLeader) await requireLeader(ports, responding);
+  return { real, extras, virtual, responding, hasLeader };
+}
+
+async function logIn(
+  context: Context,
+  { http, tls: peerTls }: PeerClient,
+  members: readonly Member[],
+): Promise<MemberClients> {
+  return await logInAtDestination(context, { members, http, peerTls }).catch((cause: unknown) => {
+    const text = `its data cannot be saved, because ${errorText(cause)}. ${RESTORE_LOGIN}`;
+    throw new SyncerError('STANDBY_CLIENT_PORT', text, {}, { cause });
+  });
 }
 
 async function listStandby(
@@ -167,21 +213,24 @@ async function listStandby(
   { http }: PeerClient,
   { standby }: PromotionToUndo,
 ): Promise<readonly Member[]> {
-  const [view] = await discover(http, standbyPeers, STRAGGLER_MS);
+  const [view] = await discover(http, standbyPeers, STRAGGLER_MS).catch((cause: unknown) => {
+    if (toSyncerError(cause).code !== 'SOURCE_UNREACHABLE') throw cause;
+    const text = `no member responds at ${standbyPeers.join(', ')}: start the members`;
+    throw new SyncerError('STANDBY_UNREACHABLE', text, {}, { cause });
+  });
   const { clusterId, members } = required(view, "the standby's member list");
   const problem = [
     clusterId !== standby &&
       `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}`,
     members.some(isVirtual) &&
       'it has virtual members, so another instance has undone the promotion. Start that instance or, if it is lost, restart this one with an empty --data-dir',
-    members.some(({ isLearner }) => isLearner) && 'it has a learner: promote or remove that',
   ].find(Boolean);
   if (problem) throw new SyncerError('ADOPTION_REFUSED', problem);
   return members;
 }
 
 /** Each instance gets its former URLs back. The first member leads, and so is this instance's. */
-function virtualMembers(config: Config, request: UndoRequest, count: number): Member[] {
+function virtualMembers(config: Config, request: Goal, count: number): Member[] {
   const { promotion, isRehearsal } = request;
   const ownUrls = standbyAdvertiseUrls(config);
   const own = ownUrls.filter(url => !isWildcard(url)).map(url => onAllPaths(config, url).sort());

@@ -1,5 +1,5 @@
-import { toSyncerError } from '../../base/errors/errors.ts';
-import { repeat } from '../../base/util/pause.ts';
+import { isDiskFull, toSyncerError } from '../../base/errors/errors.ts';
+import { pause, repeat } from '../../base/util/pause.ts';
 import { isFatal } from '../../learner/ha/passive-errors.ts';
 import { openSource } from '../../learner/membership/source-access.ts';
 import { openLearnerStorage } from '../../learner/storage.ts';
@@ -7,20 +7,23 @@ import type { ModeContext } from '../../server/mode.ts';
 import type { ClusterIds } from '../../server/same-clusters.ts';
 import { EMPTY_STATUS, type ModeStatus } from '../../server/status/build-status.ts';
 import type { HaStatus } from '../../server/status/fields/ha-status.ts';
+import { MIN_BALLAST_BYTES } from '../../storage/data-dir/ballast.ts';
 import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir/storage.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { Feed } from '../ha/feed.ts';
 import { FeedFollower } from '../ha/follower.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
-import type { PromotionToUndo, UndoRecord } from '../records/undo-record.ts';
+import { endingOf, type PromotionToUndo, type UndoRecord } from '../records/undo-record.ts';
 import { Base } from './base.ts';
 import { fromHistory, fromOwner } from './base-suppliers.ts';
 import { hasMovedOn, undoTargetOf } from './evidence.ts';
 import { isOwner, ownInstance } from './owner.ts';
 import { Receiver } from './receiver.ts';
+import { Reserves } from './reserves.ts';
 
 const FOLLOW_RETRY_MS = 100;
+const REOPEN_MS = 500;
 
 interface Parts {
   readonly storage: Storage;
@@ -36,6 +39,7 @@ interface Parts {
  * log after it. The owner receives that log from the source, and the other instances from the owner.
  */
 export class Protection {
+  readonly reserves: Reserves;
   readonly #context: ModeContext;
   readonly #promotion: PromotionToUndo;
   readonly #owner: UndoRecord['owner'];
@@ -52,6 +56,7 @@ export class Protection {
     this.#promotion = promotion;
     this.#owner = owner;
     this.#currentRecord = currentRecord;
+    this.reserves = new Reserves(context, () => this.#parts?.storage.snapshots.find()?.file);
   }
 
   /** True if a failover on this instance would have the source's data. */
@@ -98,6 +103,27 @@ export class Protection {
 
   /** Returns if the role has to start again. */
   async run(): Promise<void> {
+    try {
+      await using _ = this.reserves.start();
+      await this.#protect().catch((error: unknown) => this.#surviveFullDisk(error));
+    } finally {
+      if (endingOf(this.#currentRecord()).kind !== 'rehearsal')
+        await this.#context.config.dataDir.ballast.release();
+    }
+  }
+
+  /** A failover needs this process. Once it is open again, the log stays within the disk's space. */
+  async #surviveFullDisk(thrown: unknown): Promise<void> {
+    const { config, errors, signal } = this.#context;
+    const error = toSyncerError(thrown);
+    if (!isDiskFull(error)) throw thrown;
+    errors.report(error);
+    await pause(REOPEN_MS, signal);
+    const { ballast } = config.dataDir;
+    if ((await ballast.size()) > MIN_BALLAST_BYTES / 2) await ballast.makeRoom();
+  }
+
+  async #protect(): Promise<void> {
     const context = this.#context;
     const { config, logger, errors } = context;
     const { dataDir } = config;

@@ -1,5 +1,5 @@
 import { needsNewLearner } from '../../base/errors/codes/learner.ts';
-import { toSyncerError } from '../../base/errors/errors.ts';
+import { isDiskFull, toSyncerError } from '../../base/errors/errors.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted } from '../../base/util/pause.ts';
@@ -65,7 +65,7 @@ export class Receiver {
     return { ...learnerStats(link, learner).status, caught_up_seconds };
   }
 
-  /** Runs until the signal is aborted. */
+  /** Runs until the signal is aborted, or the disk is full: the log must then be opened again. */
   async run(): Promise<never> {
     const { signal } = this.#options;
     for (let failures = 1; ; failures += 1) {
@@ -73,6 +73,7 @@ export class Receiver {
         await this.#receive(await this.#join());
       } catch (error) {
         signal.throwIfAborted();
+        if (isDiskFull(toSyncerError(error))) throw error;
         this.#context.errors.report(toSyncerError(error));
       }
       await pause(backoffMs(failures, BACKOFF), signal);

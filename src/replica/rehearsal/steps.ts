@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
@@ -8,6 +8,7 @@ import { findObjection, guardOverwrite, type Objection } from '../../clusters/ov
 import type { Roles } from '../../clusters/primary/record.ts';
 import type { RunContext } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
+import { saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
@@ -31,7 +32,8 @@ import { logInAtDestination } from '../setup/destination.ts';
 import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
 import { describeObjection, readUndoEvidence, undoTargetOf } from './evidence.ts';
-import { countLastingWatchers, describeOpenWatches, proveSource, requireMembers } from './plan.ts';
+import { removeExtras, requireMembers } from './members.ts';
+import { countLastingWatchers, describeOpenWatches, proveSource } from './plan.ts';
 
 const POLL_MS = 100;
 const GUARD_RETRY_MS = 500;
@@ -77,6 +79,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   #cluster: RunningCluster | undefined;
   #fenced: FencedMember | undefined;
   #saved: SavedChanges | undefined;
+  #unsaved: string | undefined;
   #revision: number | undefined;
   #objection: Objection | undefined;
   /** True if the standby listed this undo's virtual members when the guard ran. */
@@ -98,6 +101,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     this.startedAt = new Date(pending.startedMs);
     this.isRehearsal = endingOf(host.store.record.undo).kind === 'rehearsal';
     this.#saved = pending.saved;
+    this.#unsaved = pending.unsaved;
     this.#epoch = pending.epoch;
     this.#revision = pending.revision;
     this.#isOffline = pending.isOffline;
@@ -106,6 +110,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   get saved(): SavedChanges | undefined {
     return this.#saved;
+  }
+
+  get unsaved(): string | undefined {
+    return this.#unsaved;
   }
 
   async open(): Promise<void> {
@@ -124,6 +132,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       step,
       revision,
       saved,
+      unsaved: this.#unsaved,
       isOffline,
       epoch: this.#epoch,
     };
@@ -136,7 +145,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   }
 
   async discard(): Promise<void> {
-    this.#saved = this.#revision = this.#isOffline = undefined;
+    this.#saved = this.#unsaved = this.#revision = this.#isOffline = undefined;
     // Another instance may have overwritten the standby, which makes this the only copy.
     if (this.#isOvertaken) return;
     await rm(this.#options.folder, { recursive: true, force: true });
@@ -252,6 +261,12 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     const ports = new PeerPorts(http, promotion.standby, this.#context.logger);
     const members = await requireMembers(ports, pending.real, !this.#isFailover);
     this.#cluster = this.#connect(pending.real.length - members.length);
+    if (!this.#wasHeld)
+      await this.#cluster.within(
+        () => 'the standby to remove the members that the rehearsal has added',
+        signal,
+        until => removeExtras(ports, members, pending, this.#context.logger, until),
+      );
     await this.#cluster.addVirtualMembers(signal);
     await this.#cluster.adopter.proposeNames(members);
     const options = { members, http, peerTls };
@@ -272,21 +287,19 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   async #save(signal: AbortSignal): Promise<void> {
     const { promotion, folder } = this.#options;
     const from = required(this.#fenced, 'the fenced member');
-    try {
-      this.#saved = await saveChanges({
-        config: this.#context.config,
-        from: { ...from, name: from.member.name },
-        policy: transferPolicyOf(this.#context, () => true),
-        folder,
-        commonRevision: promotion.openRevision,
-        signal,
-      });
-    } catch (error) {
-      if (signal.aborted || !this.#isFailover) throw error;
-      const text = "could not save the rehearsal's writes; the failover discards them";
-      this.#context.logger.warn({ reason: errorText(error) }, text);
-      await this.discard();
-    }
+    const options = {
+      config: this.#context.config,
+      from: { ...from, name: from.member.name },
+      policy: transferPolicyOf(this.#context, () => true),
+      folder,
+      commonRevision: promotion.openRevision,
+      signal,
+    };
+    const outcome = this.isRehearsal
+      ? await saveRehearsal(options, () => this.#isFailover)
+      : await saveChanges(options);
+    this.#saved = 'unsaved' in outcome ? undefined : outcome;
+    this.#unsaved = 'unsaved' in outcome ? outcome.unsaved : undefined;
     this.#revision = this.#saved?.revision ?? from.revision;
     const watchers = this.#isFailover
       ? 0
@@ -305,6 +318,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     this.#cluster = undefined;
     this.waitingFor = () => "a majority of the standby's members to install a snapshot";
     await this.#host.dispatch({ kind: 'promotion-undone' });
+    await dataDir.ballast.release();
     // The marker goes last, so a restart keeps the record of a session that has begun to seed.
     if (await isMarkedPromoted(dataDir)) {
       await dataDir.standbySaved.write(required(this.#revision, "the standby's revision"));

@@ -3,7 +3,7 @@ import { dirname } from 'node:path';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
-import { requireFreeSpace } from '../../base/util/files.ts';
+import { diskSpaceShortage, requireFreeSpace } from '../../base/util/files.ts';
 import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
@@ -14,7 +14,7 @@ import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 
 /**
  * A file is patched if its keys occupy this share of it. In a sparser one, the free pages would use
- * up too much of the network and of each member's quota.
+ * up too much of the network and of each member's quota, so it is copied if the disk has room.
  */
 const MIN_PATCH_DENSITY = 0.75;
 
@@ -50,7 +50,8 @@ export async function writeStandbyDatabase(
 ): Promise<WrittenDatabase> {
   await using snapshot = await SnapshotFile.open(file, 'known');
   const tree = keyPages ?? (await snapshot.keyPages(signal));
-  const isPatch = tree.isRegular && tree.density >= MIN_PATCH_DENSITY;
+  const fitsCopy = (await diskSpaceShortage(dirname(path), snapshot.meta.bytes)) === undefined;
+  const isPatch = tree.isRegular && (tree.density >= MIN_PATCH_DENSITY || !fitsCopy);
   if (!isPatch) await requireFreeSpace(dirname(path), snapshot.meta.bytes);
   await using handle = await open(path, 'w', 0o600);
   const kept = isPatch ? { name: BucketName.Key, tree } : undefined;

@@ -23,6 +23,8 @@ import type { SnapshotSender } from './snapshot-sender.ts';
 
 /** Give up on a member that sends no snapshot data for this long. */
 const STALLED_MS = 10_000;
+/** The disk may be full after a rehearsal, except for the ballast's room. This is for the patch. */
+const REHEARSAL_RESERVE_BYTES = 8 * 1024 ** 2;
 const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 
 export interface WatchResetOptions {
@@ -152,15 +154,17 @@ export class WatchReset {
   }
 
   async #save(client: EtcdClient, index: number, signal: AbortSignal): Promise<void> {
-    const { file, dir } = this.#options;
-    await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
+    const { file, dir, seenRevision } = this.#options;
+    const reserveBytes = seenRevision?.() ? REHEARSAL_RESERVE_BYTES : undefined;
+    if (reserveBytes === undefined)
+      await requireFreeSpace(dir, 2 * Number((await client.status()).dbSize ?? 0));
     // The member receives no writes during the download, so there is no need to monitor its quota.
     const sizes = { read: async () => [] };
     const text = `${client.endpoint} stopped sending its snapshot`;
     const stall = { timeoutMs: STALLED_MS, error: new SyncerError('STANDBY_UNREACHABLE', text) };
     // Clients are waiting for the promotion, so the rate limit does not apply.
     const policy = { ...transferPolicyOf(this.#context), limiter: undefined };
-    const saved = await saveSnapshot({ client, sizes, dir, policy, stall, signal });
+    const saved = await saveSnapshot({ client, sizes, dir, reserveBytes, policy, stall, signal });
     try {
       await using snapshot = await SnapshotFile.open(saved);
       const { hasHash, index: applied } = snapshot.meta;

@@ -41,6 +41,8 @@ export interface UndoStatus {
   readonly saved?:
     | Pick<SavedData, 'folder' | 'common_revision' | 'revision' | 'changes' | 'compacted_revision'>
     | undefined;
+  /** Why a rehearsal's writes were discarded without a copy. */
+  readonly unsaved?: string | undefined;
 }
 
 export function describeUndoStep({

@@ -1,0 +1,97 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { pause } from '../../base/util/pause.ts';
+import { EntryType } from '../../etcd/wire/types.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
+import { formatId } from '../../transport/peer-http.ts';
+import { Adopter } from '../adoption/adopter.ts';
+import { hasPublished } from '../cluster/attributes.ts';
+import { quorumOf } from '../core/adoption.ts';
+import { encodeRemoval } from '../core/leadership-transfer.ts';
+import type { PeerPorts } from '../peer/peer-ports.ts';
+import type { PendingUndo } from '../records/undo-record.ts';
+import { namesOf } from '../recovery/members.ts';
+
+/*
+ * The standby's members, which a test may have changed. A voter that has started stays, because it may
+ * have replaced another. Learners, and voters that have never started, are *extras*: the undo of a
+ * rehearsal removes them. All of this uses only the peer ports, so it needs no login.
+ */
+
+const POLL_MS = 100;
+
+export async function findExtras(ports: PeerPorts, listed: readonly Member[]): Promise<Member[]> {
+  const unpublished = listed.filter(member => !(member.isLearner || hasPublished(member)));
+  return [
+    ...listed.filter(({ isLearner }) => isLearner),
+    ...(await findSilent(ports, unpublished)),
+  ];
+}
+
+export function describeRemoval(member: Member): string {
+  const kind = member.isLearner ? 'learner' : 'unstarted member';
+  return `the ${kind} ${formatId(member.id)} (${namesOf([member])}) will be removed from the standby`;
+}
+
+/** Returns the members that respond. Throws STANDBY_UNREACHABLE if they are too few. */
+export async function requireMembers(
+  ports: PeerPorts,
+  real: readonly Member[],
+  needsAll: boolean,
+): Promise<readonly Member[]> {
+  const silent = await findSilent(ports, real);
+  const responding = real.filter(member => !silent.includes(member));
+  if (responding.length < quorumOf(real.length))
+    throw new SyncerError('STANDBY_UNREACHABLE', `it has no quorum: start ${namesOf(silent)}`);
+  if (needsAll && silent.length > 0)
+    throw new SyncerError('STANDBY_UNREACHABLE', `start or remove ${namesOf(silent)}`);
+  return responding;
+}
+
+/** Waits for an election that is in progress. Throws STANDBY_UNREACHABLE. */
+export async function requireLeader(ports: PeerPorts, members: readonly Member[]): Promise<void> {
+  await Promise.any(members.map(member => ports.awaitApplied(member))).catch((cause: unknown) => {
+    const text = `it has no leader: check that ${namesOf(members)} can reach the other members`;
+    throw new SyncerError('STANDBY_UNREACHABLE', text, {}, { cause });
+  });
+}
+
+/** Resolves once none of the responding members lists an extra of the plan. Safe to repeat. */
+export async function removeExtras(
+  ports: PeerPorts,
+  responding: readonly Member[],
+  { real, extras = [], termLimit }: PendingUndo,
+  logger: Logger,
+  signal: AbortSignal,
+): Promise<void> {
+  const listedAt = async (member: Member): Promise<readonly Member[]> =>
+    (await ports.listAt(member)).filter(({ id }) => extras.some(extra => extra.id === id));
+  const removeAt = async (member: Member): Promise<void> => {
+    for (; ; await pause(POLL_MS, signal)) {
+      const [extra] = await listedAt(member);
+      if (extra === undefined) return;
+      const data = encodeRemoval(extra.id, requestId(extra.id));
+      await ports.tryPropose(member, [{ type: EntryType.ConfChange, term: 0, index: 0, data }]);
+    }
+  };
+  const remaining = (await Promise.all(responding.map(listedAt))).flat();
+  if (remaining.length === 0) return;
+  logger.warn({ members: namesOf(extras) }, 'removing members that the rehearsal has added');
+  const voters = extras.filter(({ isLearner }) => !isLearner);
+  if (voters.length > 0) {
+    if ((await findSilent(ports, voters)).length < voters.length)
+      throw new SyncerError('ADOPTION_REFUSED', 'a new member has started: repeat the command');
+    // The quorum may need them. They have no log, so they can be played like virtual members.
+    const cluster = { clusterId: ports.clusterId, real, virtual: voters };
+    const adopter = new Adopter({ cluster, termLimit, http: ports.http, logger });
+    await adopter.release(signal).finally(() => adopter.stop());
+  }
+  await orAborted(Promise.all(responding.map(removeAt)), signal);
+}
+
+async function findSilent(ports: PeerPorts, members: readonly Member[]): Promise<Member[]> {
+  const lists = await Promise.allSettled(members.map(member => ports.listAt(member)));
+  return members.filter((_, i) => lists[i]?.status === 'rejected');
+}

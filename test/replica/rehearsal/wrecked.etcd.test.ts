@@ -1,0 +1,249 @@
+// @module-tag ci
+// @module-tag data-safety
+
+import { once } from 'node:events';
+import { appendFileSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { join } from 'node:path';
+import { Etcd3 } from 'etcd3';
+import { expect, test } from 'vitest';
+import { Ballast, MIN_BALLAST_BYTES } from '../../../src/storage/data-dir/ballast.ts';
+import { binariesFor } from '../../kit/binaries.ts';
+import { longTest } from '../../kit/long.ts';
+import { freePort } from '../../kit/ports.ts';
+import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
+import { SmallDisk } from '../../kit/small-disk.ts';
+import { until } from '../../kit/until.ts';
+import { HaInstances } from '../kit/ha-instances.ts';
+import { command, succeed } from '../kit/operator.ts';
+
+/* Whatever a test does to the standby, the rehearsal can end with the source's data. */
+
+const programs = await binariesFor('3.6');
+
+async function replicating(options: Partial<ReplicaPairOptions> = {}): Promise<ReplicaPair> {
+  const pair = await ReplicaPair.start({ programs, ...options });
+  await pair.source.etcdctl(['put', 'key/before', '1']);
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  await pair.untilEqual();
+  return pair;
+}
+
+async function rehearse(pair: ReplicaPair): Promise<void> {
+  await succeed(pair, 'promote', '--rehearsal', '--yes');
+  await pair.ctl(['put', 'key/test', '1']);
+}
+
+async function receive(pair: ReplicaPair, value: string, syncer = pair.syncer): Promise<void> {
+  await pair.source.etcdctl(['put', 'key/during', value]);
+  const [{ Status }] = JSON.parse(await pair.source.etcdctl(['endpoint', 'status', '-w', 'json']));
+  await syncer.until(({ positions }) => positions.committed >= Status.raftIndex);
+}
+
+async function restart({ syncer }: ReplicaPair): Promise<void> {
+  await syncer.kill();
+  syncer.start();
+  await syncer.until(({ phase, positions }) => phase === 'rehearsing' && positions.received > 0);
+}
+
+async function undo(pair: ReplicaPair): Promise<string> {
+  const output = await succeed(pair, 'promote', '--undo', '--yes');
+  await pair.untilEqual();
+  return output;
+}
+
+async function failOver(pair: ReplicaPair): Promise<string> {
+  await pair.source.members[0]?.stop('SIGKILL');
+  await pair.syncer.until(({ failover }) => failover?.answer === 'yes');
+  const { code, output } = await command(pair, 'promote', '--accept-loss');
+  expect(code, output + pair.syncer.output).toBe(0);
+  await expectPromoted(pair);
+  return output;
+}
+
+async function expectPromoted(pair: ReplicaPair): Promise<void> {
+  expect(await pair.ctl(['get', 'key/', '--prefix'])).toBe('key/before\n1\nkey/during\nlast\n');
+  await pair.ctl(['put', 'key/after', '1']);
+}
+
+/** etcd refuses until its members have been connected for 5 s. */
+async function changeMembers(pair: ReplicaPair, ...args: string[]): Promise<void> {
+  await until(() => pair.ctl(['member', ...args]).then(Boolean), 'the membership change');
+}
+
+async function addUnstarted(pair: ReplicaPair, ...flags: string[]): Promise<string> {
+  const url = `http://127.0.0.1:${await freePort()}`;
+  await changeMembers(pair, 'add', 'extra', `--peer-urls=${url}`, ...flags);
+  return url;
+}
+
+/** Deletes every key, compacts, adds a learner and fills the quota. Returns the learner's URL. */
+async function wreck(pair: ReplicaPair): Promise<string> {
+  const { header } = JSON.parse(await pair.ctl(['del', '', '--prefix', '-w', 'json']));
+  await pair.ctl(['compact', String(header.revision)]);
+  const url = await addUnstarted(pair, '--learner');
+  const client = new Etcd3({ hosts: pair.members[0]?.clientUrl ?? '' });
+  using _ = { [Symbol.dispose]: () => client.close() };
+  await expect(async () => {
+    for (;;) await client.put('key/load').value(Buffer.alloc(1_000_000));
+  }).rejects.toThrow('database space exceeded');
+  return url;
+}
+
+async function lockOut(pair: ReplicaPair): Promise<void> {
+  await pair.ctl(['user', 'add', 'root:unknown']);
+  await pair.ctl(['auth', 'enable']);
+}
+
+async function takePort({ pairArgs }: ReplicaPair): Promise<AsyncDisposable> {
+  const port = /--standby-listen-peer-urls=\S*:(\d+)/.exec(pairArgs.join(' '))?.[1];
+  const server = createServer(socket => socket.destroy()).listen(Number(port), '127.0.0.1');
+  await once(server, 'listening');
+  return server;
+}
+
+async function expectBlocked(pair: ReplicaPair, remedy: string, flag: string): Promise<void> {
+  await pair.syncer.until(
+    ({ verdict }) => verdict?.state === 'bad' && verdict.text.includes(remedy),
+  );
+  const { code, output } = await command(pair, 'promote', flag, '--dry-run');
+  expect(output).toContain(remedy);
+  expect(code).not.toBe(0);
+}
+
+test('an undo and a failover both rebuild a wrecked standby', async () => {
+  const quota = ['--quota-backend-bytes=4000000'];
+  await using pair = await replicating({ sourceFlags: quota, standbyFlags: quota });
+  await rehearse(pair);
+  const learner = await wreck(pair);
+  await receive(pair, 'first');
+  await expect(takePort(pair)).rejects.toThrow('EADDRINUSE');
+  expect(await undo(pair)).toContain(`(${learner}) will be removed`);
+
+  await rehearse(pair);
+  await wreck(pair);
+  await restart(pair);
+  await receive(pair, 'last');
+  await failOver(pair);
+  expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
+  expect(await new Ballast(pair.syncer.dataDir).size()).toBe(0);
+});
+
+longTest('a voter that was never started is removed, although the quorum needs it', async () => {
+  await using pair = await replicating();
+  await rehearse(pair);
+  const voter = await addUnstarted(pair);
+  expect(await undo(pair)).toContain(`(${voter}) will be removed`);
+  await rehearse(pair);
+  await addUnstarted(pair);
+  await receive(pair, 'last');
+  await failOver(pair);
+});
+
+longTest('voters that were added or removed stay so', async () => {
+  await using pair = await replicating({ size: 3 });
+  const remove = async (name: string) => {
+    const line = new RegExp(`^(\\w+), started, ${name},`, 'm');
+    await changeMembers(pair, 'remove', line.exec(await pair.ctl(['member', 'list']))?.[1] ?? '');
+  };
+  await rehearse(pair);
+  await remove('s2');
+  const added = await pair.newMember('added');
+  await changeMembers(pair, 'add', 'added', `--peer-urls=${added.peerUrl}`);
+  const initial = [...pair.members.slice(0, 2), added].map(each => `${each.name}=${each.peerUrl}`);
+  added.start(['--initial-cluster-state=existing', `--initial-cluster=${initial}`]);
+  await until(() => pair.ctl(['get', 'key/test'], added).then(Boolean), 'the new member');
+  await receive(pair, 'first');
+  await succeed(pair, 'promote', '--undo', '--yes');
+  await until(() => pair.ctl(['get', 'key/during'], added).then(Boolean), "the source's write");
+  await rehearse(pair);
+  await remove('s1');
+  await receive(pair, 'last');
+  await failOver(pair);
+});
+
+longTest('status names what only the operator can repair, and nothing is lost', async () => {
+  await using pair = await replicating();
+  await rehearse(pair);
+  await lockOut(pair);
+  await expectBlocked(pair, 'disable authentication', '--undo');
+  await pair.ctl(['--user=root:unknown', 'auth', 'disable']);
+
+  await pair.members[0]?.stop();
+  await restart(pair);
+  await receive(pair, 'first');
+  for (const flag of ['--undo', '--accept-loss'])
+    await expectBlocked(pair, 'start the members', flag);
+  await pair.syncer.kill();
+  pair.members[0]?.start();
+  {
+    await using _ = await takePort(pair);
+    pair.syncer.start();
+    await receive(pair, 'last');
+    for (const flag of ['--undo', '--accept-loss'])
+      await expectBlocked(pair, 'uses the port', flag);
+  }
+  await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
+  await expect(takePort(pair)).rejects.toThrow('EADDRINUSE');
+  await undo(pair);
+});
+
+longTest('a standby that was erased is rebuilt once the operator confirms its ID', async () => {
+  await using pair = await replicating({ isAdopted: true });
+  await rehearse(pair);
+  for (const member of pair.members) {
+    await pair.loseDisk(member);
+    member.start();
+  }
+  await receive(pair, 'last');
+  await expectBlocked(pair, '--cluster-id=', '--accept-loss');
+  await pair.source.members[0]?.stop('SIGKILL');
+  const { destination } = await pair.syncer.status();
+  await succeed(pair, 'promote', '--accept-loss', `--cluster-id=${destination.cluster_id}`);
+  await expectPromoted(pair);
+});
+
+longTest('a full disk prevents neither an undo nor a failover', { tags: ['tmpfs'] }, async () => {
+  using disk = SmallDisk.mount(330);
+  const { dataDir } = disk;
+  await using pair = await replicating({ syncerOptions: { dataDir } });
+  const fill = async () => {
+    await until(async () => (await new Ballast(dataDir).size()) > MIN_BALLAST_BYTES, 'the ballast');
+    expect(() => {
+      for (;;) appendFileSync(join(dataDir, '..', 'filler'), Buffer.alloc(8_000_000));
+    }).toThrow('ENOSPC');
+    await pair.source.etcdctl(['put', 'unreceived', 'x'.repeat(100_000)]);
+  };
+  await rehearse(pair);
+  await fill();
+  expect(await undo(pair)).toMatch(/without a copy.*were not saved/s);
+
+  disk.resize(630);
+  await rehearse(pair);
+  await receive(pair, 'last');
+  await fill();
+  await restart(pair);
+  expect(await failOver(pair)).toContain('without a copy');
+  expect(pair.syncer.output).not.toContain("could not cancel the standby's open watches");
+});
+
+longTest('another instance takes over and receives while the standby is frozen', async () => {
+  await using ha = await HaInstances.create({ programs, size: 1 });
+  const { pair } = ha;
+  await pair.source.etcdctl(['put', 'key/before', '1']);
+  const { active, passive } = await ha.settle();
+  expect((await ha.run(active, ['promote', '--rehearsal', '--yes'])).code).toBe(0);
+  await passive.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
+  await pair.ctl(['del', '', '--prefix']);
+  await addUnstarted(pair, '--learner');
+  await lockOut(pair);
+  pair.members[0]?.signal('SIGSTOP');
+  await active.kill();
+  await receive(pair, 'last', passive);
+  await pair.source.members[0]?.stop('SIGKILL');
+  pair.members[0]?.signal('SIGCONT');
+  const { code, output } = await ha.run(passive, ['promote', '--accept-loss']);
+  expect(code, output).toBe(0);
+  await expectPromoted(pair);
+});
