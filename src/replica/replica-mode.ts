@@ -110,6 +110,7 @@ export class ReplicaMode implements Mode {
       ...(isOpen && direction?.protection === undefined && { phase: 'rehearsing' }),
       rehearsal: rehearsal && {
         ...rehearsal,
+        leases: direction?.protection?.leases,
         lacks_base,
         undo_blocker: this.#undoReadiness.blocker,
       },

@@ -1,3 +1,6 @@
+import { errorText } from '../../base/errors/errors.ts';
+import type { Logger } from '../../base/logger.ts';
+import { required } from '../../base/util/required.ts';
 import { requestsAfter } from '../../learner/node/late-writes.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { readSnapshotLeases } from '../../storage/snapshot/snapshot-leases.ts';
@@ -19,4 +22,17 @@ export async function readGrantedLeases(
       ttls.set(request.id, Number(request.ttl));
   }
   return ttls;
+}
+
+/** Without a readable base, as after a takeover, the leases depend on keepalives alone. */
+export async function readLeasesToExtend(
+  storage: Storage,
+  logger: Logger,
+): Promise<ReadonlyMap<bigint, number>> {
+  try {
+    return required(await readGrantedLeases(storage), "the rehearsal's base");
+  } catch (error) {
+    logger.warn({ reason: errorText(error) }, "could not extend the standby's leases");
+    return new Map();
+  }
 }

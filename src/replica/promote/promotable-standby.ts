@@ -15,6 +15,7 @@ import { makePromotionDurable } from '../adoption/adopter.ts';
 import { encodePromotionMark } from '../cluster/promotion-mark.ts';
 import { describeUnstarted, unstartedIn } from '../cluster/standby-cluster.ts';
 import { type Ending, PROMOTED, type Rehearsing, rehearsingSince } from '../core/ending.ts';
+import { extendLeases } from '../core/extend-leases.ts';
 import type { Problem } from '../core/readiness.ts';
 import {
   clearNoSpace,
@@ -35,6 +36,7 @@ import type { TransferOptions } from '../session/leader-steps.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import { Announcement } from './announcement.ts';
 import { isLogComplete } from './failover-blocker.ts';
+import { readLeasesToExtend } from './granted-leases.ts';
 import type { Promotable } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { checkStandbyCompaction } from './standby-compaction.ts';
@@ -328,9 +330,15 @@ export class PromotableStandby implements Promotable {
     const until = AbortSignal.any([running, removed]);
     const { logger } = this.#context;
     const loading = this.#announcement.load();
+    const inherited =
+      this.ending?.kind === 'rehearsal'
+        ? await readLeasesToExtend(this.#session.options.storage, logger)
+        : undefined;
     const lastRequests = (): readonly Uint8Array[] => [
       ...clearNoSpace(this.#alarms),
-      ...(this.ending?.kind === 'rehearsal' ? [] : [this.#announcement.encode(cause)]),
+      ...(inherited
+        ? extendLeases(inherited, this.#alarms.requestId)
+        : [this.#announcement.encode(cause)]),
     ];
     try {
       const what = 'skip revisions';

@@ -1,5 +1,9 @@
 import { isDiskFull, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
+import type {
+  InheritedLeases,
+  InheritedLeasesStatus,
+} from '../../clusters/inherited-leases/inherited-leases.ts';
 import { isFatal } from '../../learner/ha/passive-errors.ts';
 import { openSource } from '../../learner/membership/source-access.ts';
 import { openLearnerStorage } from '../../learner/storage.ts';
@@ -18,6 +22,7 @@ import { endingOf, type PromotionToUndo, type UndoRecord } from '../records/undo
 import { Base } from './base.ts';
 import { fromHistory, fromOwner } from './base-suppliers.ts';
 import { hasMovedOn, undoTargetOf } from './evidence.ts';
+import { inheritedLeases } from './leases.ts';
 import { isOwner, ownInstance } from './owner.ts';
 import { Receiver } from './receiver.ts';
 import { Reserves } from './reserves.ts';
@@ -28,9 +33,10 @@ const REOPEN_MS = 500;
 interface Parts {
   readonly storage: Storage;
   readonly base: Base;
-  /** The owner has the first two, and the other instances the third. */
+  /** The owner has the first three, and the other instances the last. */
   readonly receiver?: Receiver;
   readonly feed?: Feed;
+  readonly leases?: InheritedLeases;
   readonly follower?: FeedFollower;
 }
 
@@ -66,6 +72,10 @@ export class Protection {
 
   get isReceiving(): boolean {
     return this.#parts?.receiver?.isFollowing === true;
+  }
+
+  get leases(): InheritedLeasesStatus | undefined {
+    return this.#parts?.leases?.status;
   }
 
   get clusters(): ClusterIds {
@@ -143,10 +153,11 @@ export class Protection {
       const base = new Base(context, { source, storage, suppliers, isFollowing, signal });
       this.#parts = { storage, base, ...parts };
       const tasks = [base.keep(), follow()];
+      const renewing = parts.leases?.run(signal);
       await Promise.race(tasks).finally(async () => {
         end.abort();
         parts.feed?.close();
-        await Promise.allSettled(tasks);
+        await Promise.allSettled([...tasks, renewing]);
         this.#parts = undefined;
       });
     };
@@ -168,11 +179,10 @@ export class Protection {
         isOutdated,
         signal,
       });
-      return keep(
-        () => receiver.isFollowing,
-        { receiver, feed },
-        () => receiver.run(),
-      );
+      const isFollowing = (): boolean => receiver.isFollowing;
+      const record = this.#currentRecord;
+      const leases = inheritedLeases(context, { source, storage, record, isFollowing, isOutdated });
+      return keep(isFollowing, { receiver, feed, leases }, () => receiver.run());
     };
     await runThenClose(work, () => closeStorage(storage), logger);
   }

@@ -1,0 +1,70 @@
+import { EventEmitter } from 'node:events';
+import { expect, test, vi } from 'vitest';
+import type { Logger } from '../../src/base/logger.ts';
+import {
+  InheritedLeases,
+  type InheritedLeasesOptions,
+} from '../../src/clusters/inherited-leases/inherited-leases.ts';
+import { pollSource } from '../../src/clusters/inherited-leases/poll-source.ts';
+import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../src/etcd/client/int64.ts';
+import { useFakeClock } from '../kit/clock.ts';
+
+/** Keeps leases 1 and 2, of 2 s, for ten seconds. Lease 2 has ended at the source. */
+async function keep(options: Partial<InheritedLeasesOptions>, isAnswering = true) {
+  useFakeClock();
+  const [renewed, revoked]: [bigint[], bigint[]] = [[], []];
+  const keepAlive = async () => {
+    const stream = new EventEmitter();
+    const write = (id: bigint): void => {
+      renewed.push(id);
+      if (isAnswering) queueMicrotask(() => stream.emit('data', { ID: toLong(id), TTL: 2 }));
+    };
+    return Object.assign(stream, { write, cancel: vi.fn() });
+  };
+  const leaseRevoke = async (id: bigint) => revoked.push(id);
+  const client = { keepAlive, leaseRevoke, failOver: vi.fn() } as unknown as EtcdClient;
+  const leases = new InheritedLeases({
+    connect: async () => ({ client, [Symbol.dispose]: vi.fn() }),
+    list: async () => [1n, 2n],
+    findEnded: async () => [2n],
+    prove: async () => 'proven',
+    logger: { warn: vi.fn() } as unknown as Logger,
+    ...options,
+  });
+  const stop = new AbortController();
+  const running = leases.run(stop.signal);
+  await vi.advanceTimersByTimeAsync(10_000);
+  const { problem } = leases.status ?? {};
+  stop.abort();
+  await running;
+  const kept = [1n, 2n].filter(id => renewed.filter(each => each === id).length >= 10);
+  return { kept, revoked, problem };
+}
+
+const fail = () => Promise.reject(new Error('no route'));
+const problem = expect.stringContaining('no route');
+
+test.for<[string, Partial<InheritedLeasesOptions>, object]>([
+  ['a proven rehearsal', {}, { kept: [1n], revoked: [2n] }],
+  ['a deleted proof', { prove: async () => 'unproven' }, { kept: [1n], revoked: [] }],
+  ['an unreadable proof', { prove: fail }, { kept: [1n], revoked: [], problem }],
+  ['a missed failover', { prove: async () => 'over' }, { kept: [], revoked: [] }],
+  ['an undo', { isSuspended: () => true }, { kept: [], revoked: [] }],
+  ["another writer's keys", { mayRevoke: async () => false }, { kept: [1n], revoked: [] }],
+  ['an unreadable source', { findEnded: fail }, { kept: [1n, 2n], revoked: [], problem }],
+])('renews and revokes only what %s allows', async ([, options, expected]) => {
+  expect(await keep(options)).toEqual(expected);
+});
+
+test('reports keepalives that are not answered', async () => {
+  expect((await keep({}, false)).problem).toContain('does not answer keepalives');
+});
+
+test('a lease that only a lagging member lacks has not ended', async () => {
+  const source = {
+    leases: async () => ({ leases: [] }),
+    leaseTimeToLive: async (id: bigint) => ({ TTL: -1, grantedTTL: id === 1n ? 5 : 0 }),
+  } as unknown as EtcdClient;
+  expect(await pollSource(async () => source)(new Set([1n, 2n]))).toEqual([2n]);
+});
