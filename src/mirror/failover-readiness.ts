@@ -1,9 +1,9 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { promotionOf } from '../checkpoint/opening.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
-import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import type { ModeContext } from '../server/mode.ts';
 import type { PromotionIssue } from '../server/promotion/types.ts';
 import {
   blockedBy,
@@ -22,6 +22,7 @@ import {
   sampleCopy,
 } from './promote/standby-facts.ts';
 import { findFailoverBlocker } from './promote/verdict.ts';
+import { type InspectedRehearsal, inspectRehearsal } from './rehearsal/inspect.ts';
 
 const POLL_MS = 3_000;
 
@@ -35,13 +36,15 @@ interface ReadinessHost {
 
 /** Runs a failover's checks in the background, so that /status can say whether one would work. */
 export class FailoverReadiness {
-  readonly #context: Context;
+  /** Why the rehearsal could not have been ended when the standby was last read. */
+  undoBlocker: string | undefined;
+  readonly #context: ModeContext;
   readonly #host: ReadinessHost;
   readonly #poll: Poll<FailoverStatus>;
   /** Kept between polls, because each login costs the standby a password hash. */
   #client: EtcdClient | undefined;
 
-  constructor(context: Context, host: ReadinessHost) {
+  constructor(context: ModeContext, host: ReadinessHost) {
     this.#context = context;
     this.#host = host;
     this.#poll = new Poll({
@@ -72,6 +75,9 @@ export class FailoverReadiness {
     const pipeline = this.#writing;
     // On the writer's connection, a request would wait behind a backlog.
     const client = pipeline?.isDrained ? pipeline.destination.client : await this.#connect();
+    const rehearsal = pipeline ? undefined : await this.#inspectRehearsal(client, sourceId);
+    if (rehearsal?.blocker !== undefined) throw rehearsal.blocker;
+    if (rehearsal !== undefined) return;
     const [alarm] = await Promise.all([
       findAlarm(client, config.checkpointPrefix),
       requireCheckpoint(client, keyFilterOf(config), sourceId),
@@ -118,13 +124,26 @@ export class FailoverReadiness {
     return sourceId;
   }
 
+  async #inspectRehearsal(
+    client: EtcdClient,
+    sourceId: bigint,
+  ): Promise<InspectedRehearsal | undefined> {
+    const context = this.#context;
+    const found = await inspectRehearsal({ context, client, signal: context.signal }, sourceId);
+    this.undoBlocker = found?.blocker?.message;
+    return found;
+  }
+
   async #inspect(): Promise<FailoverStatus> {
     const { config } = this.#context;
     const sourceId = await this.#readSourceId();
     const client = await this.#connect();
-    const alarm = await findAlarm(client, config.checkpointPrefix);
+    const rehearsal = await this.#inspectRehearsal(client, sourceId);
+    if (rehearsal?.blocker !== undefined) return blockedBy(rehearsal.blocker);
+    const alarm = rehearsal ? undefined : await findAlarm(client, config.checkpointPrefix);
     if (alarm !== undefined) return answerTo(alarm);
-    const checkpoint = await readStandby(client, keyFilterOf(config), sourceId);
+    const checkpoint =
+      rehearsal?.checkpoint ?? (await readStandby(client, keyFilterOf(config), sourceId));
     const { openMs } = promotionOf(checkpoint) ?? {};
     // After a failback that this instance has missed, a failover would promote the other cluster.
     if (openMs !== undefined && this.#host.pipeline() === undefined)

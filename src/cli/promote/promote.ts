@@ -61,7 +61,15 @@ const POLLING: Polling = {
 };
 const EXIT_NOT_READY = 3;
 /** The flags that a confirmation excludes. */
-const OPERATIONS = ['dryRun', 'rehearsal', 'undo', 'acceptLoss', 'standbyOnly', 'check', 'bumpRevision'];
+const OPERATIONS = [
+  'dryRun',
+  'rehearsal',
+  'undo',
+  'acceptLoss',
+  'standbyOnly',
+  'check',
+  'bumpRevision',
+];
 const STATUS_HINT =
   'run `etcd-syncer status` to see its state, or repeat this command to follow it';
 
@@ -152,7 +160,7 @@ export function promoteCommand(parent: Command): void {
     )
     .option(
       '--cluster-id <hex>',
-      "with --standby-only in mirror mode: the source's cluster ID, if the destination has several sources or no readable checkpoint. With --undo: the standby's, to confirm. With --confirm-primary: the other cluster's, if it is unknown",
+      "with --standby-only in mirror mode: the source's cluster ID, if the destination has several sources or no readable checkpoint. With --undo, or a failover during a rehearsal: the standby's, to confirm. With --confirm-primary: the other cluster's, if it is unknown",
       parseClusterId,
     )
     .option(
@@ -236,7 +244,7 @@ function withReadableLog(config: Config, { json }: PromoteFlags): Config {
 function validateFlags(flags: PromoteFlags): void {
   const { standbyOnly, clusterId, acceptIncomplete, fenceCommand, fenceTimeout } = flags;
   const invalid = (text: string): SyncerError => new SyncerError('CONFIG_INVALID', text);
-  const takesId = flags.undo || flags.confirmPrimary !== undefined;
+  const takesId = flags.undo || flags.acceptLoss || flags.confirmPrimary !== undefined;
   if (!standbyOnly && ((clusterId !== undefined && !takesId) || acceptIncomplete))
     throw invalid('--cluster-id and --accept-incomplete need --standby-only');
   if (fenceCommand === '') throw invalid('--fence-command must name a program');
@@ -406,6 +414,8 @@ function requestOf(flags: PromoteFlags): PromotionRequest {
     leaseGrace: flags.leaseGrace,
     leaseLimit: flags.leaseLimit,
     keepWatches: flags.keepWatches === true,
+    ...(flags.clusterId !== undefined &&
+      !flags.standbyOnly && { standbyId: flags.clusterId.toString(16) }),
     ...(flags.rehearsal && { rehearsal: true }),
   };
 }

@@ -7,6 +7,7 @@ import type { PromotionRequest, PromotionStatus } from '../../server/promotion/t
 import type { State } from '../../storage/state/state.ts';
 import { refuseDuringRehearsal } from '../admission.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
+import { inspectRehearsal } from '../rehearsal/inspect.ts';
 import { rehearsalWarnings } from '../rehearsal/standby-use.ts';
 import { type Facts, isFatalSourceError } from '../role.ts';
 import type { Source } from '../source/source.ts';
@@ -263,6 +264,11 @@ export class Promoter {
       },
       compare: signal =>
         countDifferences(this.#context, this.#options.source, confirmedIndex, signal),
+      inspectRehearsal: (client, signal) =>
+        inspectRehearsal(
+          { context: this.#context, client, confirmedId: request.standbyId, signal },
+          clusterId,
+        ),
       findWarnings: async ({ storage, destination }, signal) => {
         const isSourceCompacted = storage.state.confirmedReader.compactRevision > 0;
         const warnings = await Promise.all([

@@ -18,6 +18,7 @@ import {
 import type { Phase } from '../../server/status/fields/phase.ts';
 import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
+import type { InspectedRehearsal } from '../rehearsal/inspect.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';
 import type { RetireResult } from '../source/stream.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
@@ -78,6 +79,11 @@ export interface PromotionOptions {
     replication: PromotionPipeline,
     signal: AbortSignal,
   ) => Promise<readonly string[]>;
+  /** For a dry run, which finds the standby as a rehearsal's test has left it. */
+  readonly inspectRehearsal?: (
+    client: EtcdClient,
+    signal: AbortSignal,
+  ) => Promise<InspectedRehearsal | undefined>;
 }
 
 /**
@@ -382,11 +388,18 @@ export class MirrorPromotion {
     this.#enter('asking the source');
     const barrier = await this.#readiness.query(replication, signal);
     this.#enter('draining');
-    if (await this.#isBlockedByAlarm(replication.destination.client, signal)) return;
+    const { client } = replication.destination;
+    const rehearsal = request.dryRun
+      ? await this.#options.inspectRehearsal?.(client, signal)
+      : undefined;
+    if (rehearsal?.blocker !== undefined) throw rehearsal.blocker;
+    if (!rehearsal && (await this.#readiness.isBlockedByAlarm(client, signal))) return;
     await this.#readiness.drain(replication, barrier, limitMs, signal);
-    await this.#readiness.readRevision(replication.destination.client, signal);
-    await this.#readiness.readCheckpoint(replication, signal);
-    await this.#readiness.readPermissions(replication.destination.client, signal);
+    await this.#readiness.readRevision(client, signal);
+    await this.#readiness.readCheckpoint(replication, signal, rehearsal?.checkpoint);
+    await this.#readiness.readPermissions(client, signal);
+    // The measurements below would have to write.
+    if (rehearsal?.isFull) return this.#readiness.record({ isFull: true });
     const scope = this.#leaseScope(replication.destination.writer.checkpoint);
     this.#readiness.record({
       leasesRaised: raisedLeases(replication, scope).length,
@@ -410,18 +423,6 @@ export class MirrorPromotion {
     }
     if (!request.dryRun || leasesRaised === 0) return;
     this.#readiness.record({ rates: await revisions.measure(leasesRaised) });
-  }
-
-  /**
-   * A failover is never refused for an alarm: its writes are retried until the alarm is disarmed.
-   * Only a dry run fails if the destination is down.
-   */
-  async #isBlockedByAlarm(client: EtcdClient, signal: AbortSignal): Promise<boolean> {
-    const { dryRun, acceptLoss } = this.request;
-    const read = (): Promise<void> => this.#readiness.readAlarm(client);
-    if (dryRun) await read();
-    else if (!acceptLoss) await this.#retry("read the destination's alarms", read, signal);
-    return this.#readiness.facts.alarm !== undefined;
   }
 
   /**

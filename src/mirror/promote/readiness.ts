@@ -3,6 +3,7 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -12,6 +13,7 @@ import type {
   PromotionRequest,
   PromotionVerdict,
 } from '../../server/promotion/types.ts';
+import { refuseOtherId } from '../rehearsal/evidence.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { findLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
@@ -273,12 +275,20 @@ export class PromotionReadiness {
    * Reads the checkpoint. The writer's copy cannot be used, since a dry run may not have started
    * the writer. Throws DEST_CHECKPOINT_LOST or DEST_NOT_EMPTY if the destination is not a copy of
    * this source.
+   *
+   * @param rehearsal takes the place of the key, which a test may have destroyed
    */
-  async readCheckpoint(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+  async readCheckpoint(
+    replication: PromotionPipeline,
+    signal: AbortSignal,
+    rehearsal?: Checkpoint,
+  ): Promise<void> {
     const { client, filter } = replication.destination;
     const { clusterId, retry } = this.#options;
     const read = () => readStandby(client, filter, clusterId);
-    const checkpoint = await retry('read the checkpoint', read, signal);
+    const checkpoint = rehearsal ?? (await retry('read the checkpoint', read, signal));
+    const mismatch = refuseOtherId(client.clusterId ?? 0n, this.#options.request.standbyId);
+    if (mismatch !== undefined) throw mismatch;
     this.record({
       ...assessCopy(checkpoint, this.#facts),
       isInRehearsal: checkpoint.opening?.kind === 'rehearsing',
@@ -286,10 +296,19 @@ export class PromotionReadiness {
     });
   }
 
-  /** Checks for an alarm at the destination. Rejects if the destination is down. */
-  async readAlarm(client: EtcdClient): Promise<void> {
-    const alarm = await findAlarm(client, this.#context.config.checkpointPrefix);
+  /**
+   * A failover is never refused for an alarm: its writes are retried until the alarm is disarmed.
+   * Only a dry run fails if the destination is down.
+   */
+  async isBlockedByAlarm(client: EtcdClient, signal: AbortSignal): Promise<boolean> {
+    const { request, retry } = this.#options;
+    if (request.acceptLoss && !request.dryRun) return false;
+    const read = () => findAlarm(client, this.#context.config.checkpointPrefix);
+    const alarm = await (request.dryRun
+      ? read()
+      : retry("read the destination's alarms", read, signal));
     if (alarm !== undefined) this.record({ alarm });
+    return alarm !== undefined;
   }
 
   /**

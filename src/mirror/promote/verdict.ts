@@ -39,6 +39,13 @@ export function evaluatePromotion(
     hindrances,
     warnings: [
       ...startWarnings(facts),
+      ...(facts.isFull
+        ? [
+            {
+              text: 'the standby has reached its quota, so it will first be compacted and defragmented',
+            },
+          ]
+        : []),
       ...(request.rehearsal ? [] : lossWarnings(facts, request)),
       ...missedWriteWarnings(facts),
       ...revisionWarnings(facts, request),

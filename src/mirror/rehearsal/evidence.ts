@@ -109,12 +109,23 @@ export function refusalOf(
 ): SyncerError | undefined {
   const id = standbyId.toString(16);
   const objection = findObjection(evidence, confirmedId === id);
-  if (objection === undefined) return undefined;
+  if (objection === undefined) return refuseOtherId(standbyId, confirmedId);
   const remedy =
     objection.kind === 'unproven' && evidence.isRehearsal
       ? `: if only the test has used it, add --cluster-id=${id} to the undo or the failover`
       : '';
   return new SyncerError('PROMOTE_UNDER_WAY', objection.reason + remedy);
+}
+
+/** A failover's --cluster-id must be the standby's, even if it is not needed. */
+export function refuseOtherId(
+  standbyId: bigint,
+  given: string | undefined,
+): SyncerError | undefined {
+  const id = standbyId.toString(16);
+  if (given === undefined || given === id) return undefined;
+  const text = `the standby is cluster ${id}, but --cluster-id is ${given}. Only --standby-only takes the source's ID`;
+  return new SyncerError('CONFIG_INVALID', text);
 }
 
 function compare(stored: Opening, expected: Opening): UndoEvidence['mark'] {

@@ -1,11 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { faultIn } from '../guards/destination-health.ts';
-import { type PromotedStandby, readEvidence, refusalOf } from './evidence.ts';
+import { findRehearsal, type PromotedStandby, readEvidence, refusalOf } from './evidence.ts';
 import { findSpaceBlocker } from './make-room.ts';
-
-export const FULL_STANDBY_WARNING =
-  'the standby has reached its quota, so it will be compacted and defragmented';
 
 /** What the test has left of the standby. */
 export interface Damage {
@@ -14,6 +12,8 @@ export interface Damage {
   /** True if it has a NOSPACE alarm. */
   readonly isFull: boolean;
 }
+
+export type InspectedRehearsal = Damage & { readonly checkpoint: RehearsalCheckpoint };
 
 /**
  * Decides whether a rehearsal can be ended, for the undo, the failover, their dry runs and /status.
@@ -30,4 +30,13 @@ export async function inspectDamage(standby: PromotedStandby): Promise<Damage> {
   const isFull = fault?.code === 'DEST_NOSPACE';
   const refusal = found && refusalOf(found, confirmedId);
   return { blocker: refusal ?? (isFull ? await findSpaceBlocker(standby, status) : fault), isFull };
+}
+
+/** Like `inspectDamage`; undefined unless the standby is in a rehearsal of this source. */
+export async function inspectRehearsal(
+  standby: Omit<PromotedStandby, 'checkpoint'>,
+  sourceId: bigint,
+): Promise<InspectedRehearsal | undefined> {
+  const checkpoint = await findRehearsal(standby.context, standby.client, sourceId);
+  return checkpoint && { checkpoint, ...(await inspectDamage({ ...standby, checkpoint })) };
 }

@@ -20,7 +20,7 @@ import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { Source } from '../source/source.ts';
 import { findRehearsal, type PromotedStandby, passGuard, readEvidence } from './evidence.ts';
-import { type Damage, FULL_STANDBY_WARNING, inspectDamage } from './inspect.ts';
+import { type Damage, inspectDamage } from './inspect.ts';
 import { saveForUndo } from './own-writes.ts';
 import { type AuthNames, readAuthNames } from './record.ts';
 import { findAddedNames, namesBeforeRehearsal, takeBack } from './take-back.ts';
@@ -115,7 +115,9 @@ async function describeDamage(
   return [
     confirmedId !== undefined &&
       `the standby does not prove that it is still in the rehearsal: if only the test has used it, add --cluster-id=${confirmedId}`,
-    isFull && blocker === undefined && FULL_STANDBY_WARNING,
+    isFull &&
+      blocker === undefined &&
+      'the standby has reached its quota, so it will be compacted and defragmented',
     ...(await saveWarnings(context.config.dataDir.path, Number(dbSize))),
   ].filter(each => each !== false);
 }

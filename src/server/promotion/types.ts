@@ -231,6 +231,8 @@ export interface PromotionFacts {
   readonly lockKeys?: LockKeys | undefined;
   /** True if the destination holds a rehearsal's data. */
   readonly isInRehearsal?: boolean;
+  /** True if a rehearsal's test has filled the quota, which the failover will free. */
+  readonly isFull?: boolean;
 }
 
 /** The destination's keys that are named like those of etcd's locks and elections. */
