@@ -16,6 +16,7 @@ import { describeNeed, type Option } from '../src/config/option.ts';
 import { environmentName, optionsByHeading } from '../src/config/options.ts';
 import { CHART_SCHEMA, withConfigSchema } from './chart-schema.ts';
 import { commandReference } from './command-reference.ts';
+import { stateReference } from './state-reference.ts';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -24,6 +25,7 @@ const COMMANDS_PAGE = await commandReference();
 export function generatedPages(): ReadonlyMap<string, string> {
   return new Map([
     ['reference/commands.md', COMMANDS_PAGE],
+    ['reference/states.md', stateReference()],
     ['reference/errors.md', errors()],
     ['reference/options.md', options()],
     ['reference/metrics.md', metrics()],

@@ -1,10 +1,13 @@
 import { Command, Help } from 'commander';
+import type { CommandName } from '../base/model/commands.ts';
+
+type Loader = () => Promise<(parent: Command) => void>;
 
 /**
  * Commands are imported on demand, because loading all of them takes half a second. Only help and
  * completion need the full set.
  */
-export const COMMANDS: Readonly<Record<string, () => Promise<(parent: Command) => void>>> = {
+export const COMMANDS: Readonly<Record<string, Loader>> = {
   init: async () => (await import('./setup/init.ts')).initCommand,
   run: async () => (await import('./setup/run.ts')).runCommand,
   preflight: async () => (await import('./setup/preflight.ts')).preflightCommand,
@@ -32,7 +35,7 @@ export const COMMANDS: Readonly<Record<string, () => Promise<(parent: Command) =
   restore: async () => (await import('./history/restore.ts')).restoreCommand,
   completion: async () => (await import('./completion.ts')).completionCommand,
   version: async () => (await import('./version.ts')).versionCommand,
-};
+} satisfies Record<CommandName, Loader>;
 
 /** The commands by task, in the order of the program's help. */
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES, fromByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { checkpointKey, readCheckpoint, tryDecodeCheckpoint } from '../checkpoint/checkpoint.ts';
+import { FAILBACK_WRITER } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { isActive } from '../checkpoint/upstream.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
@@ -10,7 +11,7 @@ import { unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { EtcdObserver } from '../old-source/etcd-observer.ts';
 import type { FindOldSource, Observation } from '../old-source/monitor.ts';
 import type { ModeContext } from '../server/mode.ts';
-import { FAILBACK_WRITER, timeOf } from './failback/plan.ts';
+import { timeOf } from './failback/plan.ts';
 import type { IsAnswering } from './source/source.ts';
 
 /** Each probe leaves a line in the server's log. */

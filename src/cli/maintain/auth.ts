@@ -3,6 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { HELD_AUTH_PATHS } from '../../mirror/ha/held-auth-routes.ts';
 import { HeldAuthFiles, type HeldAuthRecord } from '../../mirror/writer/auth/held-auth.ts';
+import { admitByRecords } from '../../pair/admit.ts';
 import { openSocket, type RunningSyncer } from '../../server/admin-client.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
@@ -43,6 +44,8 @@ export function authCommand(parent: Command): void {
     .description('mark a held change as resolved after making it manually at the destination')
     .argument('<subject>', 'a user name, `role:NAME` or `auth`, as printed by `auth held`')
     .action(async (subject: string, options) => {
+      const config = configOf(options);
+      await admitByRecords({ config, logger: stderrLogger(config) }, 'auth settle');
       const held = await openHeld(options);
       // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
       const subjects = held.items.map(item => item.subject);

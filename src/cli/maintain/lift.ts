@@ -9,9 +9,9 @@ import type { DestinationConfig } from '../../config/options/destination.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { compareRevisions, firstRevision, readRevisions } from '../../mirror/guards/revisions.ts';
+import { admitAt } from '../../mirror/guards/state-table.ts';
 import { learnerRecordKey } from '../../mirror/ha/leader-key.ts';
 import { withoutDestination } from '../../mirror/ha/learner-record.ts';
-import { refusePromoted } from '../../mirror/writer/validate-checkpoint.ts';
 import { addOptions } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { printResult, stderrLogger } from '../terminal/command-io.ts';
@@ -79,7 +79,7 @@ export function liftCommand(parent: Command): void {
 /** Throws DEST_PROMOTED, because restoring a promoted cluster would lose its clients' writes. */
 async function requireStandby(config: DestinationConfig, client: EtcdClient): Promise<void> {
   const { checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
-  if (!checkpoints.some(isActive)) checkpoints.forEach(refusePromoted);
+  if (!checkpoints.some(isActive)) for (const each of checkpoints) admitAt(each, 'lift');
 }
 
 async function commandsFor(

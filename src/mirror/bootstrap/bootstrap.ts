@@ -22,6 +22,7 @@ import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { readCheckpointEarly } from '../guards/read-checkpoint.ts';
 import { refuseReversed } from '../guards/refuse-reversed.ts';
+import { admitAt } from '../guards/state-table.ts';
 import { buildDestination, type Destination } from '../pipeline/destination.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
 import { refuseSource } from '../writer/refuse-source.ts';
@@ -148,7 +149,7 @@ export class Bootstrap {
     const clusterId =
       this.#options.clusterId ?? clusterIdOfSnapshot(meta, await identify(this.#options));
     await refuseReversed(this.#options);
-    await readCheckpointEarly(this.#options, clusterId);
+    admitAt(await readCheckpointEarly(this.#options, clusterId), 'bootstrap --from-source');
     const storage = await openStorage(
       config.dataDir,
       clusterId,

@@ -1,13 +1,14 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { refusalIn } from '../../base/errors/state-table.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { FAILBACK_WRITER } from '../../checkpoint/stage.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
+import { STATES } from '../guards/state-table.ts';
 import { ClusterReader } from './cluster-reader.ts';
 import { removeOwnLearners } from './learners.ts';
-import { FAILBACK_WRITER } from './plan.ts';
 
 const NO_END = '' as ByteString;
 const SIDES = ['source', 'destination'] as const;
@@ -30,13 +31,12 @@ export async function abortFailback(context: Context): Promise<bigint> {
   const [side, old, promoted] = [SIDES[at], clusters[at], clusters[1 - at]];
   const permission = old?.checkpoints.find(isUnseeded);
   if (side === undefined || old === undefined || permission === undefined) {
-    const where = clusters.includes(undefined) ? ' at the cluster that responds' : '';
-    const text = `no failback is in progress${where}. To stop one that is still saving the old source, interrupt its command`;
-    throw new SyncerError('FAILBACK_REFUSED', text);
+    const where = clusters.includes(undefined) ? 'the cluster that responds' : undefined;
+    throw refusalIn(STATES.replicating, 'failback --abort', { 'either cluster': where });
   }
   if (!(await restore(await reader.client(side), checkpointKey(prefix, permission.clusterId)))) {
-    const text = `it is too late to abort: cluster ${old.clusterId.toString(16)} is being overwritten. Its data is in the folder failback-TIME of the data directory`;
-    throw new SyncerError('FAILBACK_REFUSED', text);
+    const names = { 'the old source': `cluster ${old.clusterId.toString(16)}` };
+    throw refusalIn(STATES['failing-back: seeding'], 'failback --abort', names);
   }
   if (promoted?.clusterId === permission.clusterId) {
     const source = await reader.client(side === 'source' ? 'destination' : 'source');

@@ -5,6 +5,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { Finding } from '../../base/errors/finding.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { FAILBACK_WRITER } from '../../checkpoint/stage.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
 import { findObjection, guardOverwrite } from '../../clusters/overwrite/guard.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
@@ -27,7 +28,6 @@ import type { Pair } from './pair.ts';
 import {
   checkpointBetween,
   checkpointWarnings,
-  FAILBACK_WRITER,
   findRefusal,
   findReversal,
   reverseCheckpoint,

@@ -1,9 +1,13 @@
+import { refusalIn } from '../../base/errors/state-table.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
+import { isRehearsing, promotionOf } from '../../checkpoint/opening.ts';
+import { FAILBACK_WRITER, stageOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
+import { STATES } from '../guards/state-table.ts';
 import { fullComparisonMark, isWholeCopy } from '../writer/validate-checkpoint.ts';
 
 /* Decides from the checkpoints of both clusters whether the old source may be overwritten. Pure. */
@@ -64,16 +68,15 @@ export function findRefusal(
       (each.clusterId === promoted.clusterId || each.filter === filter) &&
       timeOf(each) >= timeOf(record),
   );
-  if ([record, checkpointBetween(promoted, old)].some(each => each?.opening?.kind === 'rehearsing'))
-    return 'the standby is in a rehearsal: end it with `etcd-syncer promote --undo`';
-  if (record !== undefined && record.opening === undefined)
-    return `${newName} has not been promoted, and is still the standby of ${oldName}`;
+  const names = { 'the source': oldName, 'the destination': newName };
+  const current = [checkpointBetween(promoted, old)].find(isRehearsing) ?? record;
+  const refusal = current && refusalIn(STATES[stageOf(current)], 'failback', names);
+  // An unfinished promotion that a later one has overtaken must not be finished.
+  if (refusal && !(isPrimary && promotionOf(current))) return refusal.message;
   if (isPrimary)
     return `--source-endpoints names ${oldName}, which was promoted last and must not be overwritten: use the options of the etcd-syncer that promoted it, without swapping them`;
   if (record?.opening === undefined)
     return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. After a manual promotion, or if the old source was rebuilt, see "The old source cannot fail back" in docs/last-resorts.md`;
-  if (record.opening.openMs === undefined)
-    return `the promotion of ${newName} was interrupted: run \`etcd-syncer promote\` again to finish it`;
   if (!hasSameFilter({ old, promoted }, config, reverse))
     return `${newName} was replicated with another --prefix, --exclude-prefix or --dest-prefix: use the same values, or keys that it never received would be deleted`;
   if (record.skipsAuth === true && config.auth !== 'skip')
@@ -105,9 +108,6 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
       ),
   ].filter(text => text !== false);
 }
-
-/** The writer of the reverse direction's checkpoint, until that direction has started. */
-export const FAILBACK_WRITER = 'failback';
 
 /**
  * Builds the first checkpoint of the reverse direction. As after `resync`, it starts a new history
@@ -146,3 +146,5 @@ export function timeOf(checkpoint: Checkpoint | undefined): number {
 function nameOf({ clusterId }: { readonly clusterId: bigint }): string {
   return `cluster ${clusterId.toString(16)}`;
 }
+
+export { FAILBACK_WRITER };

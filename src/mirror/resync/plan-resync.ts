@@ -1,7 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ExistingCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint, SeedingMark } from '../../checkpoint/types.ts';
-import { fullComparisonMark, refusePromoted } from '../writer/validate-checkpoint.ts';
+import { admitAt } from '../guards/state-table.ts';
+import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 
 /*
  * A resync makes the destination follow a source whose past has changed, as after a restore from a
@@ -66,7 +67,7 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
 }
 
 function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan {
-  refusePromoted(current);
+  admitAt(current, 'resync');
   const { sourceRevision = current.revision, recordedDivergence, isForced } = facts;
   const isPending =
     current.history !== undefined && current.index === 0 && current.seeding !== undefined;
@@ -100,7 +101,7 @@ function findFormerCheckpoint({ clusterId, found, filter }: ResyncFacts): Checkp
     const text = `the destination has checkpoints of clusters ${ids}, both with these prefixes: delete the one that does not belong to the source's previous cluster ID`;
     throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
   }
-  if (former !== undefined) refusePromoted(former);
+  admitAt(former, 'resync');
   return former;
 }
 

@@ -211,7 +211,7 @@ export class Controller implements OperationHost {
   }
 
   startPromotion(request: PromotionRequest): void {
-    this.admit(request.rehearsal ? 'rehearse' : 'promote');
+    this.admit(request.rehearsal ? 'rehearse' : request.acceptLoss ? 'fail-over' : 'promote');
     const { direction } = this;
     // Without a session, the request waits in the queue, where the next one finds it.
     const promotable = direction?.isConnected ? direction.opened?.promotable : undefined;

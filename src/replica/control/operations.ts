@@ -6,9 +6,10 @@ import type {
   SwitchoverAttempt,
 } from '../../server/status/fields/switchover-status.ts';
 import type { State } from '../core/role.ts';
+import type { FailbackStep } from '../core/steps.ts';
 import type { SwitchoverProgress } from '../core/switchover.ts';
 import type { UndoStep } from '../core/undo.ts';
-import { type FailbackStep, FailbackSteps, wasFenced } from '../failback/steps.ts';
+import { FailbackSteps, wasFenced } from '../failback/steps.ts';
 import { Attempt } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { openPeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
@@ -70,8 +71,7 @@ export class Operations {
   }
 
   get failbackState(): State['failback'] {
-    const step = this.failback?.runner.step ?? this.#host.store.record.failback?.step;
-    return step && (step === 'seeding' ? 'reversed' : 'reversible');
+    return this.failback?.runner.step ?? this.#host.store.record.failback?.step;
   }
 
   get switchoverStatus(): SwitchoverAttempt | undefined {

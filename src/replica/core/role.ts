@@ -1,6 +1,7 @@
 import { needsNewLearner } from '../../base/errors/codes/learner.ts';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { Ending } from './ending.ts';
+import type { FailbackStep } from './steps.ts';
 import type { SwitchoverProgress } from './switchover.ts';
 import { purposeDuring, type UndoState } from './undo.ts';
 
@@ -122,8 +123,8 @@ export interface State {
   /** The operation that has been admitted, and is checking its plan. */
   readonly planning: OperationName | undefined;
   readonly switchover: SwitchoverState | undefined;
-  /** An unfinished failback, before or after it has reversed the direction. */
-  readonly failback: 'reversible' | 'reversed' | undefined;
+  /** The step of an unfinished failback. `seeding` has reversed the direction. */
+  readonly failback: FailbackStep | 'rolling-back' | undefined;
   /** Present during a rehearsal or an undo, whichever instance began it. */
   readonly undo?: UndoState | undefined;
 }

@@ -1,5 +1,3 @@
-import { SyncerError } from '../../base/errors/errors.ts';
-
 /*
  * The part of role.ts that applies during a rehearsal, and while `promote --undo` takes back a
  * rehearsal or a real promotion. ../rehearsal/README.md describes both.
@@ -32,21 +30,4 @@ interface Ownership {
 export function purposeDuring(undo: UndoState): 'rehearse' | 'idle' | 'replicate' {
   if (undo.step === 'seeding' && undo.isOwnUndo) return 'replicate';
   return undo.kind === 'rehearsal' ? 'rehearse' : 'idle';
-}
-
-/** Why nothing but `promote --undo` or a failover may start. */
-export function describeUndoState({ kind, step }: UndoState): string {
-  if (step !== undefined)
-    return `a ${kind} is being undone: repeat \`etcd-syncer promote --undo\` to follow it`;
-  return 'a rehearsal is in progress: end it with `etcd-syncer promote --undo`, or fail over with `etcd-syncer promote --accept-loss`';
-}
-
-/** A failover may replace an instance that has no base, because that one cannot fail over. */
-export function refuseAtOtherInstance(
-  { otherOwner }: UndoState,
-  isFailover: boolean,
-): SyncerError | undefined {
-  if (otherOwner === undefined || (isFailover && !otherOwner.isReady)) return undefined;
-  const text = `this instance is passive; the active instance is ${otherOwner.name} at ${otherOwner.url}`;
-  return new SyncerError('PROMOTE_STANDBY', text);
 }

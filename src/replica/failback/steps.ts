@@ -8,6 +8,7 @@ import type { SavedData } from '../../server/status/fields/switchover-status.ts'
 import type { FencedMember } from '../adoption/running-cluster.ts';
 import { termBefore } from '../core/claim.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
+import type { FailbackStep } from '../core/steps.ts';
 import type { ReportedOperation } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { openPeerClient, type PeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
@@ -21,8 +22,6 @@ import { OldSource } from './old-source.ts';
 import { saveFencedSource } from './save.ts';
 
 const POLL_MS = 100;
-
-export type FailbackStep = Exclude<PendingFailback['step'], 'rolling-back'>;
 
 interface FailbackOptions {
   readonly pending: PendingFailback;

@@ -3,6 +3,7 @@ import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
+import { ADOPTION_STEPS, type AdoptionStep } from '../core/steps.ts';
 import { hexIds } from './switchover-record.ts';
 import { MEMBER } from './undo-record.ts';
 
@@ -17,9 +18,6 @@ const KINDS = [
   /** `adopt --overwrite` starts again with a cluster that is a standby already. */
   'reseed',
 ] as const;
-const STEPS = ['reserving', 'adopting', 'fencing', 'checking', 'saving', 'preparing'] as const;
-
-export type AdoptionStep = (typeof STEPS)[number];
 
 /** An unfinished adoption (../setup/steps.ts), which can be resumed while the cluster has no leader. */
 export interface AdoptionRecord {
@@ -48,7 +46,7 @@ const RECORD = z.object({
   }),
   termLimit: NATURAL,
   startedMs: NATURAL,
-  step: z.enum([...STEPS, 'rolling-back']),
+  step: z.enum([...ADOPTION_STEPS, 'rolling-back']),
   revision: NATURAL.optional(),
 });
 

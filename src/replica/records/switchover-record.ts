@@ -7,6 +7,7 @@ import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { initialCluster } from '../cluster/standby-cluster.ts';
+import { FAILBACK_STEPS, type FailbackStep } from '../core/steps.ts';
 import type { Cut, SwitchoverProgress } from '../core/switchover.ts';
 import { MEMBER, SAVED_CHANGES, UNDO_RECORD, type UndoRecord } from './undo-record.ts';
 
@@ -56,7 +57,7 @@ export interface PendingFailback {
   readonly commonRevision: number;
   /** Unix time. It names the folder for the saved data. */
   readonly startedMs: number;
-  readonly step: 'adopting' | 'fencing' | 'saving' | 'seeding' | 'rolling-back';
+  readonly step: FailbackStep | 'rolling-back';
   readonly saved?: SavedData | undefined;
 }
 
@@ -90,7 +91,7 @@ const FAILBACK = z.object({
   plan: PLAN,
   commonRevision: NATURAL,
   startedMs: NATURAL,
-  step: z.enum(['adopting', 'fencing', 'saving', 'seeding', 'rolling-back']),
+  step: z.enum([...FAILBACK_STEPS, 'rolling-back']),
   saved: SAVED.optional(),
 });
 const RECORD = z.object({

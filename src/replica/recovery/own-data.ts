@@ -1,7 +1,11 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
+import { freeQuota, isFull } from '../../clusters/free-quota.ts';
+import { TestKeys } from '../../clusters/test-keys.ts';
 import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { findLastSeen, type KeyReader } from '../../etcd/client/last-seen.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
@@ -9,7 +13,7 @@ import { requestId } from '../../learner/membership/request-id.ts';
 import { sealRehearsal } from '../adoption/trace.ts';
 import { clearNoSpace, putAsRoot, txnAsRoot } from '../core/skip-revisions.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
-import type { ClientPortsOptions } from '../peer/client-ports.ts';
+import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote/primary-entry.ts';
 import {
   encodePromotionKey,
@@ -72,6 +76,7 @@ export class OwnData {
   ): Promise<readonly string[]> {
     const isSealed = rehearsal !== undefined && (await this.#seal(rehearsal));
     const { commonRevision = 0, virtualUrls = [], startedMs = Date.now() } = rehearsal ?? {};
+    const freed = (await this.isFull()) && (await this.#freeQuota(commonRevision, signal));
     const promotedAt = new Date(startedMs).toISOString();
     const standby = this.#survey.ports.clusterId;
     await this.#write(
@@ -82,7 +87,42 @@ export class OwnData {
       async client => (await this.#readKey(client))?.kind === 'promotion',
     );
     if (isStored === false) throw new Setback('the standby has not stored the promotion');
-    return isSealed ? [] : [`the membership does not record this promotion: ${EMPTY_DATA_DIRS}`];
+    return [
+      !isSealed && `the membership does not record this promotion: ${EMPTY_DATA_DIRS}`,
+      freed,
+    ].filter(text => text !== false);
+  }
+
+  async isFull(): Promise<boolean> {
+    const answer = await this.#tryRead(client => {
+      client.requiresLeader = false;
+      return isFull(client);
+    });
+    return answer === true;
+  }
+
+  /** @param openRevision 0 if it is unknown, so that no key can be told to be the test's */
+  async #freeQuota(openRevision: number, signal: AbortSignal): Promise<string> {
+    using ports = new ClientPorts(this.#context, this.#clientPorts);
+    const clients: EtcdClient[] = [];
+    try {
+      for (const member of this.#survey.responding)
+        await tryEachPort(await ports.findFor(member), async (probe, port) => {
+          await probe.status();
+          clients.push(port.connect());
+        });
+      const client = required(clients[0], "a member's client");
+      const filter = keyFilterOf(this.#context.config);
+      const keys =
+        openRevision > 0
+          ? new TestKeys({ client, filter, ownsKeys: true, openRevision, signal })
+          : undefined;
+      return await freeQuota([client, ...clients.slice(1)], keys);
+    } catch (error) {
+      return `the standby's quota is full, and could not be freed (${errorText(error)}): see \`etcd-syncer explain DEST_NOSPACE\``;
+    } finally {
+      for (const client of clients) client.close();
+    }
   }
 
   async #seal({ startedMs, virtualUrls }: RehearsalKey): Promise<boolean> {
@@ -128,8 +168,7 @@ export class OwnData {
     try {
       return await readAtAnyMember(this.#context, this.#clientPorts, read, deadline);
     } catch (error) {
-      const text = `could not read ${this.#key} at the standby`;
-      this.#context.logger.warn({ reason: errorText(error) }, text);
+      this.#context.logger.warn({ reason: errorText(error) }, 'could not read the standby');
       return undefined;
     }
   }
@@ -138,7 +177,7 @@ export class OwnData {
     return promotionKeyOf(this.#context.config);
   }
 
-  get #member(): Survey['responding'][number] {
+  get #member(): Member {
     return required(this.#survey.responding[0], 'a responding member');
   }
 }

@@ -4,6 +4,7 @@ import { withTimeout } from '../../base/util/pause.ts';
 import type { Context } from '../../config/context.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { hasPromotionMark } from '../cluster/promotion-mark.ts';
+import { hasUndoMark } from '../cluster/undo-mark.ts';
 import { isStandbyLog, TERMS_PER_LEADERSHIP } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
@@ -132,7 +133,10 @@ async function checkOtherSite(
 function reportOf(survey: Survey, warnings: readonly string[]): ReleaseReport {
   const { ports, real, remaining, listed } = survey;
   const doubts = [
+    hasUndoMark(listed) &&
+      `an undo has fenced this standby, which keeps its own writes and is not promoted by a release: to fail over, run \`etcd-syncer promote --accept-loss --standby-only --accept-incomplete --mode=replica --standby-peers=${real.flatMap(({ peerUrls }) => peerUrls)}\``,
     remaining.length > real.length &&
+      !hasUndoMark(listed) &&
       !listed.some(({ isLearner }) => isLearner) &&
       'the cluster has no learner, so a failback has probably fenced it, and the other cluster is the primary: release this one only if that is lost',
     remaining.length === 1 &&

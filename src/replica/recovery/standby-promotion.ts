@@ -1,6 +1,9 @@
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import { admitIn } from '../../base/errors/state-table.ts';
+import { STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../base/model/commands.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
+import { WOULD_FREE_QUOTA } from '../../clusters/free-quota.ts';
 import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type {
@@ -18,6 +21,7 @@ import { describeUnstarted } from '../cluster/standby-cluster.ts';
 import { hasUndoMark } from '../cluster/undo-mark.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { MAX_SKIPPED_REVISIONS, MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
+import { STATES } from '../core/state-table.ts';
 import { isStandbyLog } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
@@ -300,10 +304,8 @@ export class ReplicaStandbyPromotion {
   async #promoteOwnData(survey: Survey, signal: AbortSignal): Promise<void> {
     const { real, remaining, responding } = survey;
     if (remaining.length > real.length) await this.#requireUnserved(survey, undefined, signal);
-    if (!this.#options.acceptIncomplete) {
-      const text = `${OWN_WRITES}: promote with etcd-syncer's data directory instead, or add --accept-incomplete`;
-      throw new SyncerError('PROMOTE_INCONSISTENT', text);
-    }
+    const state = STATES[remaining.length > 0 ? 'undoing: fencing' : 'rehearsing'];
+    admitIn(state, this.#options.acceptIncomplete ? STANDBY_AS_IT_IS : STANDBY_ONLY);
     this.#hasOwnData = true;
     this.#warnings.add(`${OWN_WRITES}: restart all clients that cache the source's revisions`);
     const silent = real.filter(member => !responding.includes(member));
@@ -311,7 +313,10 @@ export class ReplicaStandbyPromotion {
       this.#warnings.add(
         `the undo may have sent a snapshot to ${namesOf(silent)}: replace that member instead of starting it`,
       );
-    if (this.#request.dryRun) return;
+    if (this.#request.dryRun) {
+      if (await this.#own.isFull()) this.#warnings.add(WOULD_FREE_QUOTA);
+      return;
+    }
     signal.throwIfAborted();
     this.#step = 'ending replication';
     this.#isReleasing = true;

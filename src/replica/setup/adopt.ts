@@ -1,3 +1,4 @@
+import { admitIn } from '../../base/errors/state-table.ts';
 import type { Context } from '../../config/context.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
@@ -7,9 +8,10 @@ import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/pe
 import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts';
 import { withStoredDirection } from '../records/direction.ts';
 import { knownClustersFile, urlsOf } from '../records/known-clusters.ts';
+import { readStoredState } from '../records/stored-state.ts';
 import { detectStage } from './detect.ts';
 import { type AdoptionPlan, planAdoption } from './plan.ts';
-import { lockStopped, refuse, refuseDuringOperation } from './refusals.ts';
+import { lockStopped, refuse } from './refusals.ts';
 import { Adoption } from './steps.ts';
 
 /* `etcd-syncer adopt`: the adoptions that `run` does not take upon itself. */
@@ -47,7 +49,7 @@ export async function adoptDestination(
 ): Promise<AdoptReport> {
   const { dryRun, confirm, signal } = options;
   await using _ = dryRun ? undefined : await lockStopped(given.config.dataDir);
-  await refuseDuringOperation(given.config.dataDir);
+  admitIn(await readStoredState(given.config.dataDir), 'adopt');
   const directed = { ...given, config: await withStoredDirection(given.config) };
   using peers = await openPeerClient(standbyPeerSettings(directed.config), given.logger);
   const interrupted = await adoptionFile(given.config.dataDir).read();

@@ -1,5 +1,6 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { admitIn } from '../../base/errors/state-table.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { identifyRaftSource } from '../../learner/membership/source-access.ts';
@@ -15,12 +16,13 @@ import { adoptionFile } from '../records/adoption-record.ts';
 import { withStoredDirection } from '../records/direction.ts';
 import { isMarkedPromoted } from '../records/end-markers.ts';
 import { readRecordedClusters } from '../records/leader-record.ts';
+import { readStoredState } from '../records/stored-state.ts';
 import { repeatAfterSetbacks } from '../recovery/attempts.ts';
 import { namesOf, sourceIn, withPlannedMembers } from '../recovery/members.ts';
 import { removeVirtualMembers } from '../recovery/remove-virtual.ts';
 import { findListener, hasLeader, type Survey, surveyCluster } from '../recovery/survey.ts';
 import { type LearnerRemoval, removeOwnLearners } from './own-learners.ts';
-import { lockStopped, refuseDuringOperation } from './refusals.ts';
+import { lockStopped } from './refusals.ts';
 
 export interface ReleasedStandby {
   readonly clusterId: bigint;
@@ -43,7 +45,7 @@ export async function releaseStandby(
 ): Promise<ReleasedStandby> {
   requireEndpoints('source', given.config);
   await using _ = await lockStopped(given.config.dataDir);
-  await refuseDuringOperation(given.config.dataDir);
+  admitIn(await readStoredState(given.config.dataDir), 'leave --release-standby');
   const context = await withStandbyPeers({
     ...given,
     config: await withStoredDirection(given.config),

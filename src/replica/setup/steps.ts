@@ -13,15 +13,12 @@ import { formatId } from '../../transport/peer-http.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
 import { describeContents, findWatcherBlocker } from '../core/adoption-guards.ts';
 import { type Operation, StepRunner } from '../core/step-runner.ts';
+import type { AdoptionStep } from '../core/steps.ts';
 import { saveV2Keys, V2_KEYS_FILE } from '../failback/v2-keys.ts';
 import { countWatchers } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
-import {
-  type AdoptionRecord,
-  type AdoptionStep,
-  adoptionFile,
-} from '../records/adoption-record.ts';
+import { type AdoptionRecord, adoptionFile } from '../records/adoption-record.ts';
 import { contentsOf, logInAtDestination } from './destination.ts';
 import { readResumedEvidence } from './evidence.ts';
 import { type SaveData, saveStandby } from './former-standby.ts';

@@ -88,7 +88,7 @@ describe('requests', () => {
     [{ phase: 'starting' }, 'active', '', REFUSED, 'FAILBACK_REFUSED'],
     [{ phase: 'stopping' }, 'active', 'PROMOTE_CALLED_OFF', REFUSED, 'FAILBACK_REFUSED'],
     [{ ...IDLE, planning: 'failback' }, 'failing-back', FAILING_BACK, FAILING_BACK, FAILING_BACK],
-    [{ failback: 'reversed' }, 'failing-back', FAILING_BACK, FAILING_BACK, FAILING_BACK],
+    [{ failback: 'seeding' }, 'failing-back', FAILING_BACK, FAILING_BACK, FAILING_BACK],
   ])('in %j', (change, ...expected) => {
     const state = stateWith(change);
     const requests = ['promote', 'switchover', 'failback'] as const;
@@ -104,9 +104,9 @@ describe('requests', () => {
     [running('promoting'), []],
     [stored('fencing'), []],
     [stored('claiming'), []],
-    [{ failback: 'reversible' }, ['abort-failback']],
-    [{ failback: 'reversible', phase: 'starting' }, []],
-    [{ failback: 'reversed' }, []],
+    [{ failback: 'fencing' }, ['abort-failback']],
+    [{ failback: 'fencing', phase: 'starting' }, []],
+    [{ failback: 'seeding' }, []],
   ])('%j admits %j', (change, expected) => {
     const requests = ['abort-switchover', 'force-switchover', 'abort-failback'] as const;
     expect(requests.filter(request => !findRefusal(stateWith(change), request))).toEqual(expected);
@@ -254,7 +254,7 @@ describe('commands', () => {
     [[none, SUSPENDED], started, REPLICATE],
     [[none, stored('claiming')], started, `cancel-promotion, ${STOP}, resume-switchover`],
     [[none, stored('claiming'), HA], started, 'cancel-promotion'],
-    [[none, SUSPENDED, { failback: 'reversible' }], started, 'cancel-promotion, resume-failback'],
+    [[none, SUSPENDED, { failback: 'fencing' }], started, 'cancel-promotion, resume-failback'],
     [[{ directionRole: 'paused' }], { kind: 'space-freed' }, `stop current, ${START}`],
     [[{ directionRole: 'paused' }, stored('claiming')], { kind: 'space-freed' }, ''],
     [[], { kind: 'space-freed' }, ''],

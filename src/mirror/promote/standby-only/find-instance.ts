@@ -1,9 +1,9 @@
 import type { Logger } from '../../../base/logger.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
+import { FAILBACK_WRITER } from '../../../checkpoint/stage.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseTimes, revokeLease } from '../../../etcd/client/leases.ts';
-import { FAILBACK_WRITER } from '../../failback/plan.ts';
 import { answersRollCalls, ROLL_CALL_MS, startRollCall } from '../../guards/roll-call.ts';
 import { leaderKey, readLeader } from '../../ha/leader-key.ts';
 import { REFRESH_MS } from '../../writer/batch-sender.ts';

@@ -11,6 +11,7 @@ import { retry } from '../../../base/util/retry.ts';
 import { checkpointKey } from '../../../checkpoint/checkpoint.ts';
 import { promotionOf } from '../../../checkpoint/opening.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
+import { freeQuota, WOULD_FREE_QUOTA } from '../../../clusters/free-quota.ts';
 import type { Context } from '../../../config/context.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import {
@@ -31,9 +32,10 @@ import { suspectLeftovers } from '../leftover-check.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { PromotionReadiness } from '../readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
+import { findAlarm } from '../standby-facts.ts';
 import { findInstance } from './find-instance.ts';
 import { type PromotionLock, tryLock } from './lock.ts';
-import { findOnlyRecord, readRecord, replaceRecord, type StoredRecord } from './record.ts';
+import { findRecord, readRecord, replaceRecord, type StoredRecord } from './record.ts';
 import { StandbyData } from './standby-data.ts';
 import { evaluateStandby } from './verdict.ts';
 
@@ -87,13 +89,13 @@ export class StandbyOnlyPromotion {
 
   get status(): PromotionStatus | undefined {
     if (this.#stored === undefined) return undefined;
-    const { clusterId, checkpoint, isRehearsal } = this.#stored;
+    const { clusterId, checkpoint, stage } = this.#stored;
     const { opening, learnerId, index = 0 } = checkpoint ?? {};
     const { facts } = this.#readiness;
     const error = this.#error;
     const { acceptIncomplete = false } = this.#options;
     const verdict = evaluateStandby(
-      { ...this.#found, checkpoint, isRehearsal, acceptIncomplete },
+      { ...this.#found, checkpoint, stage, acceptIncomplete },
       facts,
       this.#request,
     );
@@ -147,12 +149,7 @@ export class StandbyOnlyPromotion {
   /** Rejects if the source cannot be identified. Later failures are reported in `status`. */
   async run(stopped: AbortSignal): Promise<void> {
     using client = await destinationCluster(this.#context).connect({ expectsCheckpoint: true });
-    const { clusterId } = this.#options;
-    const finding =
-      clusterId === undefined
-        ? findOnlyRecord(client, this.#prefix)
-        : readRecord(client, this.#prefix, clusterId);
-    const stored = await finding;
+    const stored = await findRecord(client, this.#prefix, this.#options.clusterId);
     this.#observe(stored);
     this.#wasOpen = this.#isOpen;
     try {
@@ -161,7 +158,7 @@ export class StandbyOnlyPromotion {
         const leftovers = await suspectLeftovers(access, stored.checkpoint);
         const checking = checkDestinationCompaction(this.#context, undefined, stopped);
         await this.#promote(client, AbortSignal.any([stopped, this.#cancelled.signal]));
-        this.#sideWarnings = [...leftovers, ...(await checking)];
+        this.#sideWarnings = [...this.#sideWarnings, ...leftovers, ...(await checking)];
       } else if (!this.#request.dryRun) await this.#announce(client, stopped);
       this.#enter('done');
     } catch (thrown) {
@@ -173,6 +170,7 @@ export class StandbyOnlyPromotion {
   }
 
   async #promote(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    if (!(await this.#makeRoom(client, signal))) return;
     if (!this.#hasEndedReplication) await this.#requireNoInstance(client, signal);
     using data = this.#data(client, signal);
     this.#enter('measuring');
@@ -180,8 +178,7 @@ export class StandbyOnlyPromotion {
     this.#found = { knowsKeys: data.knowsKeys, leases: leases.length };
     await this.#assess(client, data, signal);
     if (this.#request.dryRun) return await this.#findLockKeys(data, leases);
-    const [blocker] = this.status?.hindrances ?? [];
-    if (blocker !== undefined) throw new SyncerError(blocker.code ?? 'INTERNAL', blocker.text);
+    this.#requireReady();
     this.#enter('ending replication');
     if (!this.#hasEndedReplication) await this.#endReplication(client, signal);
     const key = leaderKey(this.#prefix, this.#record.clusterId);
@@ -202,6 +199,28 @@ export class StandbyOnlyPromotion {
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
     await this.#announce(client, signal);
     await this.#findLockKeys(data, leases);
+  }
+
+  #requireReady(): void {
+    const [blocker] = this.status?.hindrances ?? [];
+    if (blocker !== undefined) throw new SyncerError(blocker.code ?? 'INTERNAL', blocker.text);
+  }
+
+  /** Even the roll call writes. Returns false if a dry run has to end here. */
+  async #makeRoom(client: EtcdClient, signal: AbortSignal): Promise<boolean> {
+    const { rehearsal, stage } = this.#record;
+    if (rehearsal === undefined && stage !== 'unclaimed') return true;
+    const alarm = await findAlarm(client, this.#context.config.checkpointPrefix);
+    if (alarm?.code !== 'DEST_NOSPACE') return true;
+    this.#sideWarnings = [WOULD_FREE_QUOTA];
+    if (this.#request.dryRun) return false;
+    this.#requireReady();
+    using data = this.#data(client, signal);
+    const text = await freeQuota([client], data.testKeys);
+    // The promotion may still be refused, and then reports no warnings.
+    this.#context.logger.warn(text);
+    this.#sideWarnings = [text];
+    return true;
   }
 
   async #announce(client: EtcdClient, signal: AbortSignal): Promise<void> {
@@ -310,7 +329,9 @@ export class StandbyOnlyPromotion {
   async #reread(client: EtcdClient, signal: AbortSignal): Promise<void> {
     const { clusterId, version } = this.#record;
     const read = (): Promise<StoredRecord> => readRecord(client, this.#prefix, clusterId);
-    this.#observe(await this.#retry('read the checkpoint', read, signal));
+    const current = await this.#retry('read the checkpoint', read, signal);
+    // A deleted checkpoint has been read from an earlier revision.
+    if (current.checkpoint || current.version !== version) this.#observe(current);
     this.#isRecording = false;
     if (this.#record.version !== version && !this.#hasEndedReplication)
       throw served('an instance is writing to this standby');

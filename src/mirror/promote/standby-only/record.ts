@@ -13,9 +13,11 @@ import {
   STANDBY_ONLY_FORMAT_VERSION,
   tryDecodeCheckpoint,
 } from '../../../checkpoint/checkpoint.ts';
-import type { Checkpoint, OpenedCheckpoint } from '../../../checkpoint/types.ts';
+import { type Stage, stageOf } from '../../../checkpoint/stage.ts';
+import type { Checkpoint, OpenedCheckpoint, Rehearsing } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
+import { findLastSeen, type KeyReader } from '../../../etcd/client/last-seen.ts';
 import { keysUnder } from '../../../etcd/client/prefix.ts';
 import { Writer } from '../../../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../../../etcd/wire/txn-encode.ts';
@@ -42,11 +44,13 @@ export interface StoredRecord {
   readonly checkpoint: Checkpoint | undefined;
   /** True while a standby-only promotion is unfinished. */
   readonly isWrapped: boolean;
-  readonly isRehearsal?: boolean;
+  readonly stage: Stage;
+  /** It is left out of `checkpoint`. */
+  readonly rehearsal?: Rehearsing;
 }
 
 export async function readRecord(
-  client: EtcdClient,
+  client: KeyReader,
   prefix: ByteString,
   clusterId: bigint,
 ): Promise<StoredRecord> {
@@ -56,14 +60,20 @@ export async function readRecord(
   const wrapped = decodeJson(WRAPPED, value);
   const checkpoint = tryDecodeCheckpoint(wrapped ? Buffer.from(wrapped.checkpoint) : value);
   const isWrapped = wrapped !== undefined && checkpoint?.opening !== undefined;
-  const stored = { clusterId, key, version: toNumber(found?.version), isWrapped };
+  const stored = {
+    clusterId,
+    key,
+    version: toNumber(found?.version),
+    isWrapped,
+    stage: stageOf(checkpoint),
+  };
   if (checkpoint?.opening?.kind !== 'rehearsing') return { ...stored, checkpoint };
   // The clients of a rehearsal may have changed any key, so this is no whole copy.
   const seeding = fullComparisonMark(checkpoint);
   return {
     ...stored,
     checkpoint: { ...checkpoint, opening: undefined, seeding },
-    isRehearsal: true,
+    rehearsal: checkpoint.opening,
   };
 }
 
@@ -85,7 +95,7 @@ export async function replaceRecord(
 }
 
 /** Returns the records of a cluster's sources, apart from those that `resync` has replaced. */
-export async function listRecords(client: EtcdClient, prefix: ByteString): Promise<StoredRecord[]> {
+export async function listRecords(client: KeyReader, prefix: ByteString): Promise<StoredRecord[]> {
   const { kvs } = await client.range({ ...keysUnder(prefix), keys_only: true, limit: MAX_KEYS });
   const records: StoredRecord[] = [];
   for (const { key } of kvs ?? []) {
@@ -98,14 +108,35 @@ export async function listRecords(client: EtcdClient, prefix: ByteString): Promi
 }
 
 /**
+ * Returns the record of the given source, or else of the only one. A checkpoint that a rehearsal's
+ * test has deleted is read from an earlier revision, unless that has been compacted.
+ */
+export async function findRecord(
+  client: EtcdClient,
+  prefix: ByteString,
+  clusterId: bigint | undefined,
+): Promise<StoredRecord> {
+  const list = async (from: KeyReader): Promise<StoredRecord[]> =>
+    clusterId === undefined
+      ? await listRecords(from, prefix)
+      : [await readRecord(from, prefix, clusterId)];
+  const ifReadable = (records: StoredRecord[]): StoredRecord[] | undefined =>
+    records.some(({ checkpoint }) => checkpoint) ? records : undefined;
+  const current = await list(client);
+  if (ifReadable(current)) return onlyRecord(current, prefix);
+  const last = await findLastSeen(client, fromByteString(prefix), past =>
+    list(past).then(ifReadable),
+  );
+  if (!last?.some(({ rehearsal }) => rehearsal)) return onlyRecord(current, prefix);
+  const deleted = onlyRecord(last, prefix);
+  return { ...deleted, version: current.find(({ key }) => key === deleted.key)?.version ?? 0 };
+}
+
+/**
  * Returns the record of the destination's only source, or throws CONFIG_INVALID. Promoted sources
  * count, so that repeating a command never promotes the next one.
  */
-export async function findOnlyRecord(
-  client: EtcdClient,
-  prefix: ByteString,
-): Promise<StoredRecord> {
-  const records = await listRecords(client, prefix);
+function onlyRecord(records: readonly StoredRecord[], prefix: ByteString): StoredRecord {
   const [only] = records;
   if (only !== undefined && records.length === 1) return only;
   const text =

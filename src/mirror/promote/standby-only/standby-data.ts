@@ -2,6 +2,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { filterHash } from '../../../checkpoint/checkpoint.ts';
+import { TestKeys } from '../../../clusters/test-keys.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import { txnLimits } from '../../../config/txn-limits.ts';
@@ -55,6 +56,14 @@ export class StandbyData implements Disposable {
       checkpointKey,
       limits,
     });
+  }
+
+  /** The keys of a rehearsal's test, unless they could be another writer's. */
+  get testKeys(): TestKeys | undefined {
+    const { client, record, signal } = this.#options;
+    const openRevision = record.rehearsal?.openRevision;
+    if (!(openRevision && this.knowsKeys) || record.checkpoint?.keepsForeign) return undefined;
+    return new TestKeys({ client, filter: this.filter, ownsKeys: true, openRevision, signal });
   }
 
   /** With prefixes, returns only the leases of their keys. */

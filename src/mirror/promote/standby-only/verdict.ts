@@ -1,4 +1,7 @@
+import { refusalIn } from '../../../base/errors/state-table.ts';
+import { STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../../base/model/commands.ts';
 import { formatCountOf } from '../../../base/util/units.ts';
+import type { Stage } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type {
   PromotionFacts,
@@ -6,14 +9,14 @@ import type {
   PromotionRequest,
   PromotionVerdict,
 } from '../../../server/promotion/types.ts';
-import { FAILBACK_WRITER } from '../../failback/plan.ts';
+import { STATES } from '../../guards/state-table.ts';
 import { isWholeCopy } from '../../writer/validate-checkpoint.ts';
 import { evaluatePromotion } from '../verdict.ts';
 
 /** What --standby-only finds in addition to the facts of any promotion. */
 export interface StandbyFacts {
   readonly checkpoint: Checkpoint | undefined;
-  readonly isRehearsal?: boolean | undefined;
+  readonly stage: Stage;
   readonly acceptIncomplete: boolean;
   /** True if the prefix options are those that the destination was written with. */
   readonly knowsKeys: boolean;
@@ -33,25 +36,12 @@ export function evaluateStandby(
 }
 
 function* blockers(standby: StandbyFacts): Generator<PromotionIssue> {
-  const { checkpoint, isRehearsal, acceptIncomplete } = standby;
-  if (checkpoint?.successor !== undefined) {
-    const text = `\`resync\` has replaced this source: pass --cluster-id=${checkpoint.successor.toString(16)}`;
-    yield { code: 'HISTORY_SUPERSEDED', text };
-  } else if (checkpoint?.writer === FAILBACK_WRITER && !acceptIncomplete) {
-    const text =
-      'a failback has not begun to overwrite this cluster, which still has all its own data: run `etcd-syncer failback --abort`, and move the clients here';
-    yield { code: 'FAILBACK_UNDER_WAY', text };
-  } else if (isRehearsal && !acceptIncomplete) {
-    const text =
-      "the destination holds a rehearsal's writes, and lacks the source's since it began: promote with etcd-syncer's data directory instead, or add --accept-incomplete";
-    yield { code: 'PROMOTE_INCONSISTENT', text };
-  } else if (!isWholeCopy(checkpoint) && !acceptIncomplete) {
-    const problem = checkpoint
-      ? 'only part of a snapshot or a large entry, or no data'
-      : 'no readable checkpoint of this source';
-    const text = `the destination has ${problem}: restore a backup of the source instead, or add --accept-incomplete`;
-    yield { code: 'PROMOTE_INCONSISTENT', text };
-  }
+  const { checkpoint, stage, acceptIncomplete } = standby;
+  const form = acceptIncomplete ? STANDBY_AS_IT_IS : STANDBY_ONLY;
+  const refusal = refusalIn(STATES[stage], form, {
+    SUCCESSOR: checkpoint?.successor?.toString(16),
+  });
+  if (refusal !== undefined) yield { code: refusal.code, text: refusal.message };
 }
 
 /** Yields what only the source or etcd-syncer's data directory could tell. */

@@ -1,0 +1,63 @@
+import { alternativesTo, type Row } from '../src/base/errors/state-table.ts';
+import { COMMAND_FORMS, type CommandForm } from '../src/base/model/commands.ts';
+import * as mirror from '../src/mirror/guards/state-table.ts';
+import * as replica from '../src/replica/core/state-table.ts';
+
+export const STATE_TABLES: Readonly<Record<string, Readonly<Record<string, Row>>>> = {
+  'Mirror mode': mirror.STATES,
+  'Roles of an instance in mirror mode': mirror.ROLES,
+  'Replica mode': replica.STATES,
+  'Conditions of an instance in replica mode': replica.CONDITIONS,
+};
+
+export const ALL_FORMS: readonly CommandForm[] = Object.values(COMMAND_FORMS).flatMap(forms =>
+  typeof forms === 'string' ? [] : forms,
+);
+
+const INTRO = `Generated from the tables by which the program admits commands, \`src/mirror/guards/state-table.ts\` and \`src/replica/core/state-table.ts\`.
+
+A command that the state allows still checks the clusters, and the role or condition of the instance that receives it can refuse it too. \`run\`, \`adopt\`, \`bootstrap\`, \`reset\` and \`leave --release-standby\` need a stopped service. A command that a mode's states do not list belongs to the other mode. \`bootstrap --snapshot\` is admitted like \`bootstrap --from-source\`.
+`;
+
+export function stateReference(): string {
+  const tables = Object.entries(STATE_TABLES).flatMap(([title, rows]) => [
+    `## ${title}\n`,
+    ...groupNames(Object.entries(rows).map(([name, row]) => [name, describeRow(row)])).map(
+      ([names, text]) => `### ${names}\n\n${text}`,
+    ),
+  ]);
+  const others = Object.entries(COMMAND_FORMS).flatMap(([name, text]): Named[] =>
+    typeof text === 'string' ? [[name, text]] : [],
+  );
+  return ['# States and commands\n', INTRO, '## In every state\n', tableOf(others), ...tables].join(
+    '\n',
+  );
+}
+
+type Named = readonly [name: string, text: string];
+
+function describeRow(row: Row): string {
+  const cells = ALL_FORMS.flatMap((form): Named[] => {
+    const cell = row[form];
+    if (typeof cell !== 'object') return cell === undefined ? [] : [[form, cell]];
+    const instead = alternativesTo(cell, row).map(each => `\`${each}\``);
+    const advice = instead.length > 0 ? `. Instead: ${instead.join(', ')}` : '';
+    return [
+      [form, `refused with \`${cell.code}\`${cell.reason ? `: ${cell.reason}` : ''}${advice}`],
+    ];
+  });
+  return `Here, ${row.reason}.\n\n${tableOf(cells)}`.replace(/[{}]/g, '');
+}
+
+function tableOf(cells: readonly Named[]): string {
+  const rows = groupNames(cells).map(([names, text]) => `| ${names} | ${text} |\n`);
+  return `| Command | What happens |\n|---|---|\n${rows.join('')}`;
+}
+
+/** Joins the names that have the same text. */
+function groupNames(entries: readonly Named[]): Named[] {
+  const groups = new Map<string, string[]>();
+  for (const [name, text] of entries)
+    groups.set(text, [...(groups.get(text) ?? []), `\`${name}\``]);
+  return [...groups].map(([text, names]) => [names.join(', '), text]);
+}

@@ -1,0 +1,51 @@
+import type { CommandForm } from '../model/commands.ts';
+import type { ErrorCode } from './error-codes.ts';
+import { SyncerError } from './errors.ts';
+
+/* The form of each mode's table of states against commands. docs/reference/states.md is made from them. */
+
+/** What the command does, if its own checks of the clusters pass, or else its refusal. */
+export type Cell = string | Refusal;
+
+export interface Refusal {
+  readonly code: ErrorCode;
+  /** These two default to the row's. */
+  readonly reason?: string | undefined;
+  readonly instead?: readonly CommandForm[] | undefined;
+}
+
+/** A state of the pair has a cell for every command of its mode. A condition has only those that it affects. */
+export type Row<Form extends CommandForm = never> = {
+  /** Describes the state. A refusal may replace the words in braces by names. */
+  readonly reason: string;
+  /** The commands that a refusal suggests. */
+  readonly instead?: readonly CommandForm[];
+} & { readonly [F in Form]: Cell } & { readonly [F in CommandForm]?: Cell };
+
+export function refuse(code: ErrorCode, reason?: string, instead?: CommandForm[]): Refusal {
+  return { code, reason, instead };
+}
+
+export function alternativesTo(refusal: Refusal, row: Row): readonly CommandForm[] {
+  return refusal.instead ?? row.instead ?? [];
+}
+
+/** Returns undefined unless the row refuses the command. The advice quotes the cells that it suggests. */
+export function refusalIn(
+  row: Row,
+  form: CommandForm,
+  names: Readonly<Record<string, string | undefined>> = {},
+): SyncerError | undefined {
+  const cell = row[form];
+  if (typeof cell !== 'object') return undefined;
+  const { code, reason = row.reason } = cell;
+  const text = reason.replace(/{(.+?)}/g, (_, words: string) => names[words] ?? words);
+  const advice = alternativesTo(cell, row).map(each => `\`etcd-syncer ${each}\` ${row[each]}`);
+  return new SyncerError(code, `${text}: ${advice.join('; ') || 'see `etcd-syncer status`'}`);
+}
+
+/** Throws if the row refuses the command. */
+export function admitIn(row: Row, form: CommandForm): void {
+  const refusal = refusalIn(row, form);
+  if (refusal !== undefined) throw refusal;
+}

@@ -1,0 +1,57 @@
+const READS = 'changes neither cluster';
+
+/**
+ * Every command of the CLI. One that depends on the pair's state lists its forms, each of which needs
+ * a cell in every row of the state tables. Any other says why it does not.
+ */
+export const COMMAND_FORMS = {
+  run: ['run'],
+  promote: [
+    'promote',
+    'promote --accept-loss',
+    'promote --rehearsal',
+    'promote --undo',
+    'promote --accept-loss --standby-only',
+    'promote --accept-loss --standby-only --accept-incomplete',
+  ],
+  switchover: ['switchover', 'switchover --abort', 'switchover --force'],
+  failback: ['failback', 'failback --abort'],
+  adopt: ['adopt'],
+  bootstrap: ['bootstrap --from-source'],
+  resync: ['resync'],
+  lift: ['lift'],
+  check: ['check --repair'],
+  auth: ['auth settle'],
+  leave: ['leave', 'leave --release-standby'],
+  reset: ['reset', 'reset --force'],
+  release: 'makes a fenced cluster writable, unless its own log shows that it is a standby',
+  undo: 'writes to the primary, which during a rehearsal is still the source',
+  probe: 'writes only its own key, at the source',
+  init: 'sets up a new pair',
+  preflight: READS,
+  config: READS,
+  status: READS,
+  explain: READS,
+  history: READS,
+  restore: READS,
+  snapshot: READS,
+  log: READS,
+  'log-level': READS,
+  completion: READS,
+  version: READS,
+} as const;
+
+export type CommandName = keyof typeof COMMAND_FORMS;
+export type CommandForm = Exclude<(typeof COMMAND_FORMS)[CommandName], string>[number];
+
+export const FAIL_OVER = 'promote --accept-loss';
+export const STANDBY_ONLY = 'promote --accept-loss --standby-only';
+export const STANDBY_AS_IT_IS = 'promote --accept-loss --standby-only --accept-incomplete';
+
+export function promotionForm(flags: {
+  readonly acceptLoss: boolean;
+  readonly rehearsal?: boolean | undefined;
+}): CommandForm {
+  if (flags.rehearsal) return 'promote --rehearsal';
+  return flags.acceptLoss ? FAIL_OVER : 'promote';
+}

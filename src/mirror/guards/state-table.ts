@@ -1,0 +1,216 @@
+import { admitIn, type Cell, type Row, refuse } from '../../base/errors/state-table.ts';
+import {
+  type CommandForm,
+  FAIL_OVER,
+  STANDBY_AS_IT_IS,
+  STANDBY_ONLY,
+} from '../../base/model/commands.ts';
+import { type Stage, stageOf } from '../../checkpoint/stage.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+
+/*
+ * Every state of mirror mode against every command. The pair's state is the stage of its checkpoint.
+ * A command that goes through the service also depends on that instance's role.
+ */
+
+type ReplicaOnly =
+  | 'switchover'
+  | 'switchover --abort'
+  | 'switchover --force'
+  | 'adopt'
+  | 'leave --release-standby';
+type State = Row<Exclude<CommandForm, ReplicaOnly>>;
+type RoleRow = Row<'promote' | typeof FAIL_OVER | 'promote --rehearsal' | 'check --repair'>;
+
+const promotions = (cell: Cell) =>
+  ({ promote: cell, [FAIL_OVER]: cell, 'promote --rehearsal': cell }) as const;
+
+const standbyOnly = (cell: Cell) => ({ [STANDBY_ONLY]: cell, [STANDBY_AS_IT_IS]: cell }) as const;
+
+/** The destination's data belongs to its clients. */
+const NO_OVERWRITE = {
+  'bootstrap --from-source': refuse('DEST_PROMOTED'),
+  resync: refuse('DEST_PROMOTED'),
+  lift: refuse('DEST_PROMOTED'),
+  'check --repair': refuse('REPAIR_NOT_NOW'),
+} as const;
+
+const WRITING: RoleRow = {
+  reason: 'the standby is replicating',
+  promote: 'promotes the standby once it has every write',
+  [FAIL_OVER]: 'fails over, also if the source is down',
+  'promote --rehearsal': 'begins a rehearsal',
+  'check --repair': 'rewrites what differs',
+};
+
+const REPLICATING: State = {
+  ...WRITING,
+  run: 'continues to replicate',
+  'promote --undo': 'reports that the standby is not promoted',
+  ...standbyOnly('fails over once every instance has stopped'),
+  failback: refuse(
+    'FAILBACK_REFUSED',
+    '{the destination} has not been promoted, and is still the standby of {the source}',
+  ),
+  'failback --abort': refuse(
+    'FAILBACK_REFUSED',
+    'no failback is in progress at {either cluster}. To stop one that is still saving the old source, interrupt its command',
+    [],
+  ),
+  'bootstrap --from-source': 'writes a snapshot to the destination',
+  resync: 'requests a comparison of all data, if the source has diverged',
+  lift: "prints the commands that raise the standby's revision",
+  'auth settle': 'marks a held change as resolved',
+  leave: 'removes the learner',
+  reset: 'empties the data directory',
+  'reset --force': 'empties the data directory',
+};
+
+const incomplete = (reason: string): State => ({
+  ...REPLICATING,
+  reason,
+  run: 'completes the copy',
+  ...promotions('proceeds only if the copy can be completed'),
+  [STANDBY_ONLY]: refuse(
+    'PROMOTE_INCONSISTENT',
+    `${reason}. Restore a backup of the source instead, or add --accept-incomplete`,
+    [STANDBY_AS_IT_IS],
+  ),
+  [STANDBY_AS_IT_IS]: 'promotes the data that it has',
+  'check --repair': refuse('REPAIR_NOT_NOW'),
+});
+
+const PROMOTED: State = {
+  ...REPLICATING,
+  reason: 'the destination was promoted',
+  instead: ['failback'],
+  run: 'waits for a failback, with --after-promote',
+  ...promotions('reports that the standby has been promoted'),
+  'promote --undo': 'takes the promotion back, with --cluster-id',
+  ...standbyOnly('reports that the standby has been promoted'),
+  failback: 'makes the old source its standby',
+  ...NO_OVERWRITE,
+};
+
+const REHEARSING: State = {
+  ...REPLICATING,
+  reason: 'a rehearsal is in progress',
+  instead: ['promote --undo', FAIL_OVER],
+  run: 'resumes it, or learns that it has ended',
+  promote: refuse('PROMOTE_UNDER_WAY'),
+  [FAIL_OVER]: "fails over without the test's writes",
+  'promote --rehearsal': refuse('PROMOTE_UNDER_WAY'),
+  'promote --undo': 'ends it',
+  [STANDBY_ONLY]: refuse(
+    'PROMOTE_INCONSISTENT',
+    "the destination holds a rehearsal's writes, and lacks the source's since it began. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
+    [STANDBY_AS_IT_IS],
+  ),
+  [STANDBY_AS_IT_IS]: "promotes it with the test's writes",
+  failback: refuse('FAILBACK_REFUSED', 'the standby is in a rehearsal', ['promote --undo']),
+  ...NO_OVERWRITE,
+  'auth settle': refuse(
+    'PROMOTE_UNDER_WAY',
+    'a rehearsal is in progress, and changes made at the standby will be discarded',
+    ['promote --undo'],
+  ),
+  leave: refuse('PROMOTE_UNDER_WAY', undefined, ['promote --undo', 'run']),
+  reset: refuse('PROMOTE_UNDER_WAY', undefined, ['promote --undo', 'run', 'reset --force']),
+  'reset --force': "deletes this instance's copy of the source's writes",
+};
+
+export const STATES: Readonly<Record<Stage, State>> = {
+  replicating: REPLICATING,
+  unclaimed: incomplete('the destination has no readable checkpoint of this source'),
+  seeding: incomplete('the destination has only part of a snapshot or a large entry, or no data'),
+  resyncing: {
+    ...incomplete('a resync has rewritten only part of the destination'),
+    resync: 'reports that it has been requested already',
+  },
+  superseded: {
+    ...REPLICATING,
+    reason: 'a resync has replaced this source, so pass --cluster-id={SUCCESSOR}',
+    run: 'starts again with the new source',
+    ...standbyOnly(refuse('HISTORY_SUPERSEDED')),
+  },
+
+  'promoted: opening': {
+    ...PROMOTED,
+    reason: 'the promotion of {the destination} was interrupted, or is still running',
+    instead: [FAIL_OVER],
+    promote: 'finishes it',
+    [FAIL_OVER]: 'finishes it',
+    ...standbyOnly('finishes it once every instance has stopped'),
+    failback: refuse('FAILBACK_REFUSED'),
+  },
+  promoted: PROMOTED,
+
+  // An undo changes the stage only with its last step, so until then it is simply repeated.
+  'rehearsing: opening': REHEARSING,
+  rehearsing: REHEARSING,
+  undoing: incomplete("an undo has replaced only part of the destination's own writes"),
+
+  // These are the stages of the reverse direction's checkpoint, at the old source.
+  'failing-back: saved': {
+    ...incomplete(
+      'a failback has not begun to overwrite this cluster, which still has all its own data',
+    ),
+    [STANDBY_ONLY]: refuse('FAILBACK_UNDER_WAY', undefined, ['failback --abort']),
+    'failback --abort': 'keeps that data, so that clients can move here',
+  },
+  'failing-back: seeding': {
+    ...incomplete('a failback has overwritten only part of the old source'),
+    'failback --abort': refuse(
+      'FAILBACK_REFUSED',
+      'it is too late to abort: {the old source} is being overwritten. Its data is in the folder failback-TIME of the data directory',
+    ),
+  },
+};
+
+const NOT_WRITING: RoleRow = {
+  reason: 'this instance is not writing to the destination',
+  promote: refuse('PROMOTE_SOURCE_SILENT', 'not connected to the source yet', [FAIL_OVER]),
+  [FAIL_OVER]: 'fails over if the source is down for good',
+  'promote --rehearsal': refuse('PROMOTE_INCONSISTENT', 'a rehearsal needs running replication'),
+  'check --repair': refuse('REPAIR_NOT_NOW'),
+};
+
+/** ../admission.ts looks up each name of its `Role` here, and so does not compile if one is missing. */
+export const ROLES = {
+  replicating: WRITING,
+  rehearsing: REHEARSING,
+  discarding: REHEARSING,
+  undone: NOT_WRITING,
+  starting: NOT_WRITING,
+  connecting: NOT_WRITING,
+  rejoining: NOT_WRITING,
+  promoting: NOT_WRITING,
+  promoted: NOT_WRITING,
+  paused: NOT_WRITING,
+  resetting: NOT_WRITING,
+  stopped: NOT_WRITING,
+  'waiting for the destination': {
+    ...NOT_WRITING,
+    promote: refuse(
+      'DEST_UNREACHABLE',
+      'the destination has not accepted a write from this process yet',
+    ),
+  },
+  passive: {
+    ...NOT_WRITING,
+    reason: 'this instance is passive; {another one is active}',
+    ...promotions(refuse('PROMOTE_STANDBY')),
+  },
+  // No instance is active, so any of them may fail over.
+  halted: {
+    ...NOT_WRITING,
+    reason: 'this instance is passive; {the election is halted}',
+    promote: refuse('PROMOTE_STANDBY', undefined, [FAIL_OVER]),
+    [FAIL_OVER]: 'promotes the destination as it is',
+  },
+} as const satisfies Record<string, RoleRow>;
+
+/** Throws if the checkpoint's stage refuses the command. */
+export function admitAt(checkpoint: Checkpoint | undefined, form: CommandForm): void {
+  admitIn(STATES[stageOf(checkpoint)], form);
+}

@@ -1,0 +1,62 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Command } from 'commander';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { ALL_FORMS, STATE_TABLES } from '../../scripts/state-reference.ts';
+import { alternativesTo, refusalIn } from '../../src/base/errors/state-table.ts';
+import { COMMANDS } from '../../src/cli/commands.ts';
+import { STATES } from '../../src/replica/core/state-table.ts';
+import { printRecord } from '../../src/replica/records/switchover-record.ts';
+import { changed } from '../../src/replica/records/undo-record.ts';
+
+const ADD_COMMANDS = await Promise.all(Object.values(COMMANDS).map(load => load()));
+
+function parse(args: readonly string[], preAction = (): void => undefined): Promise<Command> {
+  const program = new Command().exitOverride().hook('preAction', preAction);
+  for (const add of ADD_COMMANDS) add(program);
+  return program.parseAsync(args, { from: 'user' });
+}
+
+test.each(ALL_FORMS)('`%s` parses', async form => {
+  const subject = form === 'auth settle' ? ['alice'] : [];
+  const parsing = parse([...form.split(' '), ...subject], () => {
+    throw new Error('parsed');
+  });
+  await expect(parsing).rejects.toThrow('parsed');
+});
+
+describe.each(Object.entries(STATE_TABLES))('%s', (_, rows) => {
+  test.each(Object.entries(rows))('%s allows each command that it suggests', (_, row) => {
+    for (const form of ALL_FORMS) {
+      const cell = row[form];
+      if (typeof cell !== 'object') continue;
+      // A command in the text would escape this test.
+      expect(cell.reason ?? row.reason).not.toContain('`');
+      for (const other of alternativesTo(cell, row))
+        expect(row[other], `${other} instead of ${form}`).toBeTypeOf('string');
+    }
+  });
+});
+
+test('a refusal says what each suggested command does', () => {
+  expect(refusalIn(STATES['switching: claiming'], 'promote')).toMatchObject({
+    code: 'SWITCHOVER_UNDER_WAY',
+    message: expect.stringContaining('`etcd-syncer switchover --force` finishes it if the source'),
+  });
+});
+
+test("`leave` and `reset` keep a rehearsal's learner and data, unless forced", async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-states-'));
+  onTestFinished(() => rmSync(dir, { recursive: true }));
+  const clusters = { source: 1n, standby: 2n, learner: 3n, members: [4n] };
+  const promotion = { ...clusters, term: 5, virtualUrls: [], openRevision: 9 };
+  const undo = changed(undefined, { rehearsal: { startedMs: 1 }, promotion });
+  writeFileSync(join(dir, 'switchover.json'), printRecord({ count: 0, undo }));
+  writeFileSync(join(dir, 'standby.json'), '');
+  const run = (line: string) => parse([...line.split(' '), `--data-dir=${dir}`]);
+  for (const line of ['leave', 'reset --yes'])
+    await expect(run(line)).rejects.toMatchObject({ code: 'PROMOTE_UNDER_WAY' });
+  await run('reset --yes --force');
+  await expect(run('reset --yes')).rejects.toMatchObject({ code: 'DATA_DIR' });
+});

@@ -1,0 +1,142 @@
+// @module-tag nightly
+
+import { expect, test } from 'vitest';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { freePort } from '../kit/ports.ts';
+import { Program } from '../kit/program.ts';
+import { until } from '../kit/until.ts';
+import { isRehearsing, REHEARSE, revisionOf, run, startPair, UNDO } from './rehearsal-kit.ts';
+
+/* The source, etcd-syncer and its data directory are all lost at some point of a rehearsal. */
+
+type Pair = Awaited<ReturnType<typeof startPair>>;
+type Action = (pair: Pair) => Promise<unknown>;
+
+interface Case {
+  readonly actions: readonly Action[];
+  readonly size?: number;
+  /** True if the standby no longer knows its source. */
+  readonly needsSourceId?: boolean;
+}
+
+const FAIL_OVER = ['promote', '--accept-loss'];
+const LARGE_VALUE = 'x'.repeat(1_000_000);
+
+const rehearse: Action = async ({ command, syncer, standby }) => {
+  await command(REHEARSE);
+  await syncer.until(isRehearsing);
+  await run(standby, 'put own test');
+};
+const promote: Action = ({ command }) => command([...FAIL_OVER, '--leases-in-background']);
+const deleteOwnKeys: Action = ({ standby }) => run(standby, 'del --prefix __etcd_syncer');
+const compact: Action = async ({ standby }) => run(standby, `compact ${await revisionOf(standby)}`);
+const addLearner: Action = async ({ standby }) =>
+  run(standby, `member add extra --learner --peer-urls=http://127.0.0.1:${await freePort()}`);
+const fillQuota: Action = async ({ standby }) => {
+  const fill = async (): Promise<void> => {
+    for (let i = 0; i < 100; i += 1) await standby.etcdctl(['put', `load/${i}`], LARGE_VALUE);
+  };
+  await expect(fill()).rejects.toThrow('database space exceeded');
+};
+
+/** Starts a command, and kills it and the service as soon as the service logs `text`. */
+function loseAt(args: readonly string[], text: string): Action {
+  return async ({ syncer, standby, start }) => {
+    const confirmation = args === UNDO ? [`--cluster-id=${await idOf(standby)}`] : [];
+    await using _ = start([...args, ...confirmation]);
+    await syncer.untilLogged(text);
+    await syncer.kill();
+  };
+}
+
+function atEachStep(name: string, steps: string[], before: Action[], args: readonly string[]) {
+  const caseOf = (step: string): Case => ({ actions: [...before, loseAt(args, step)] });
+  return Object.fromEntries(steps.map(step => [`${name} at ${step}`, caseOf(step)]));
+}
+
+const WRECKS: Record<string, Case> = {
+  'deleted keys': { actions: [rehearse, deleteOwnKeys] },
+  'deleted and compacted keys': {
+    actions: [rehearse, deleteOwnKeys, compact],
+    needsSourceId: true,
+  },
+  'a full quota': { actions: [rehearse, fillQuota] },
+  'an added learner': { actions: [rehearse, addLearner] },
+  'all the damage at once': { actions: [rehearse, addLearner, fillQuota, deleteOwnKeys] },
+};
+
+const UNDO_STEPS = ['"adopting"', '"fencing"', '"saving"', '"seeding"', 'the promotion is undone'];
+const REPLICA_OPENING = ['skipping revisions', 'the standby has its own leader'];
+const MIRROR_OPENING = ['ending replication', 'raising the revision', 'ending our keepalives'];
+
+const CASES: Record<string, Record<string, Case>> = {
+  replica: {
+    ...WRECKS,
+    ...atEachStep('a starting rehearsal', REPLICA_OPENING, [], REHEARSE),
+    ...atEachStep('an undo', UNDO_STEPS, [rehearse], UNDO),
+    ...atEachStep('a failover', [...UNDO_STEPS, 'skipping revisions'], [rehearse], FAIL_OVER),
+    ...atEachStep("a real promotion's undo", ['"saving"'], [promote], UNDO),
+    'an undo of three members without any key': {
+      actions: [rehearse, deleteOwnKeys, compact, loseAt(UNDO, '"saving"')],
+      size: 3,
+    },
+  },
+  mirror: {
+    ...WRECKS,
+    ...atEachStep('a starting rehearsal', MIRROR_OPENING, [], REHEARSE),
+    ...atEachStep('a failover', MIRROR_OPENING, [rehearse], [...FAIL_OVER, '--bump-revision=5000']),
+    'an undo that no service has followed': {
+      actions: [rehearse, ({ syncer }) => syncer.kill(), ({ command }) => command(UNDO)],
+    },
+  },
+};
+
+async function idOf(cluster: EtcdCluster): Promise<string> {
+  const list = await cluster.etcdctl(['member', 'list', '-w', 'json', '--hex']);
+  return JSON.parse(list).header.cluster_id;
+}
+
+for (const [mode, cases] of Object.entries(CASES)) {
+  test.each(Object.entries(cases))(
+    `${mode}: %s`,
+    async (_, { actions, size = 1, needsSourceId }) => {
+      const flags = ['--quota-backend-bytes=16000000'];
+      await using pair = await startPair([`--mode=${mode}`], 1, { size, flags });
+      const { source, standby, syncer } = pair;
+      const [sourceId, standbyId] = [await idOf(source), await idOf(standby)];
+      await run(source, 'put shared 1');
+      syncer.start();
+      await syncer.caughtUp();
+      for (const action of actions) await action(pair);
+      const lastRevision = await revisionOf(source);
+      await syncer.kill();
+      await Promise.all(source.members.map(member => member.stop('SIGKILL')));
+
+      const target =
+        mode === 'replica'
+          ? ['--mode=replica', `--standby-peers=${standby.members[0]?.peerUrl}`]
+          : [`--dest-endpoints=${standby.endpoints}`];
+      const promoteAlone = async (...extra: string[]): Promise<unknown> => {
+        const args = [...FAIL_OVER, '--standby-only', '--bump-revision=1000', '--json', ...target];
+        await using program = new Program([...args, ...extra]);
+        expect(await program.exited(), program.stdout + program.stderr).toBe(0);
+        return JSON.parse(program.stdout);
+      };
+      const consent = [
+        '--accept-incomplete',
+        ...(needsSourceId ? [`--cluster-id=${sourceId}`] : []),
+      ];
+      expect(await promoteAlone(...consent, '--dry-run')).toMatchObject({ ready: true });
+      expect(await promoteAlone(...consent)).toMatchObject({ cluster_id: sourceId });
+
+      await until(() => standby.etcdctl(['put', 'new'], LARGE_VALUE).then(Boolean), 'a write');
+      expect(await standby.etcdctl(['get', 'shared'])).toBe('shared\n1\n');
+      expect(await revisionOf(standby)).toBeGreaterThan(lastRevision + 1_000);
+      expect(await standby.etcdctl(['member', 'list'])).not.toContain('etcd-syncer');
+      const records = await standby.etcdctl(['get', '--prefix', '__etcd_syncer']);
+      expect(records).toContain(`"primary":"${standbyId}"`);
+      expect(await promoteAlone()).toMatchObject({ promoted_before: true });
+    },
+    180_000,
+  );
+}
