@@ -1,5 +1,5 @@
+import { Cleanup } from './cleanup.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { formatCountOf } from '../../base/util/units.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing } from '../../checkpoint/opening.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
@@ -15,17 +15,14 @@ import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
-import { quote } from '../../etcd/wire/describe.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { Source } from '../source/source.ts';
 import { findRehearsal, type PromotedStandby, passGuard, readEvidence } from './evidence.ts';
 import { type Damage, inspectDamage } from './inspect.ts';
 import { saveForUndo } from './own-writes.ts';
-import { type AuthNames, readAuthNames } from './record.ts';
-import { findAddedNames, namesBeforeRehearsal, takeBack } from './take-back.ts';
-
-const NAMES_SHOWN = 10;
+import type { Baseline } from './baseline.ts';
+import { cleanupOfRehearsal, takeBack } from './take-back.ts';
 
 export interface MirrorUndo {
   readonly plan: UndoPlan;
@@ -74,14 +71,12 @@ export async function planUndo(
   if (!isRoot) blockers.push("saving the standby's writes needs the root role for --dest-user");
   const damage = isRoot && isRehearsal ? await inspectDamage(standby) : undefined;
   if (damage?.blocker !== undefined) blockers.push(damage.blocker.message);
-  const known = isRehearsal ? await namesBeforeRehearsal(standby) : sourceNames;
-  const added = isRoot ? await findAddedNames(standby, known) : { users: [], roles: [] };
+  const cleanup = isRehearsal
+    ? await cleanupOfRehearsal(standby)
+    : new Cleanup(standby, sourceNames);
   const warnings = [
     ...(damage ? await describeDamage(standby, damage) : []),
-    ...describeNames('user', added.users),
-    ...describeNames('role', added.roles),
-    checkpoint.keepsForeign === true &&
-      "after --on-nonempty=merge, keys that the standby's clients have added look like other writers', and stay",
+    ...(isRoot ? await cleanup.describe() : []),
     !isRehearsal &&
       config.source === 'raft' &&
       !config.join &&
@@ -101,7 +96,7 @@ export async function planUndo(
       await passGuard(standby);
       const saved = await saveForUndo(standby);
       signal.throwIfAborted();
-      await takeBack(standby, added);
+      await takeBack(standby, cleanup);
       return saved;
     },
   };
@@ -150,7 +145,7 @@ async function proveSource(
   { context, checkpoint, signal }: PromotedStandby,
   source: Pick<Source, 'identify' | 'verifyHistory'>,
   standbyId: bigint,
-): Promise<AuthNames | undefined> {
+): Promise<Baseline | undefined> {
   const { config } = context;
   const { clusterId } = await source.identify(context);
   if (clusterId !== checkpoint.clusterId)
@@ -168,14 +163,6 @@ async function proveSource(
   const back = checkpoints.find(each => each.clusterId === standbyId);
   if (back && (isActive(back) || (back.opening?.atMs ?? 0) > checkpoint.opening.atMs))
     throw new Error('a failback has made it the standby');
-  return await unlessDenied(readAuthNames(client));
-}
-
-function describeNames(kind: string, names: readonly string[]): string[] {
-  if (names.length === 0) return [];
-  const shown = names.slice(0, NAMES_SHOWN).map(name => quote(name));
-  const more = names.length > NAMES_SHOWN ? ' and others' : '';
-  return [
-    `${formatCountOf(names.length, kind)} of the standby will be deleted: ${shown.join(', ')}${more}`,
-  ];
+  const names = await unlessDenied(Promise.all([client.userNames(), client.roleNames()]));
+  return names && { users: [...names[0]], roles: [...names[1]] };
 }

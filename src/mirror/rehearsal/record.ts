@@ -5,13 +5,12 @@ import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { PromotionRecordStore } from '../promote/promotion-record-store.ts';
+import { BASELINE, readBaseline } from './baseline.ts';
 import { RehearsalMarker } from './marker.ts';
 
 /* The key CHECKPOINT/rehearsal describes the last rehearsal, for every instance and after it has ended. */
 
 const FORMAT = 1;
-/** One character per byte. */
-const NAMES = z.array(z.string().transform(text => text as ByteString));
 
 export const REHEARSAL_RECORD = z.object({
   format: z.literal(FORMAT),
@@ -19,12 +18,11 @@ export const REHEARSAL_RECORD = z.object({
   started_ms: NATURAL,
   failover_ms: NATURAL.optional(),
   ended_ms: NATURAL.optional(),
-  /** Until it has ended: the standby's users and roles before its clients could add any. */
-  auth: z.object({ users: NAMES, roles: NAMES }).optional(),
+  /** Present until it has ended. */
+  auth: BASELINE.optional(),
 });
 
 export type RehearsalRecord = Omit<z.infer<typeof REHEARSAL_RECORD>, 'format'>;
-export type AuthNames = NonNullable<RehearsalRecord['auth']>;
 
 export function rehearsalKey(checkpointKey: ByteString): ByteString {
   return `${checkpointKey}/rehearsal` as ByteString;
@@ -55,18 +53,13 @@ export async function recordRehearsal(
   open: () => Promise<number>,
 ): Promise<void> {
   const key = fromByteString(rehearsalKey(store.key));
-  const [checkpoint, auth] = await retry(() => Promise.all([store.find(), readAuthNames(client)]));
+  const [checkpoint, auth] = await retry(() => Promise.all([store.find(), readBaseline(client)]));
   const started = { started_ms: required(checkpoint, 'a promotion record').opening.atMs, auth };
   const write = (record: RehearsalRecord): Promise<unknown> =>
     retry(() => client.put({ key, value: encodeRehearsal(record) }));
   await write(started);
   await retry(() => new RehearsalMarker(client, store.key).set(started.started_ms));
   await write({ ...started, failover_ms: Math.round(1_000 * (await open())) });
-}
-
-export async function readAuthNames(client: EtcdClient): Promise<AuthNames> {
-  const [users, roles] = await Promise.all([client.userNames(), client.roleNames()]);
-  return { users: [...users], roles: [...roles] };
 }
 
 export function statusOf({ started_ms, failover_ms, ended_ms }: RehearsalRecord): RehearsalStatus {

@@ -12,6 +12,8 @@ import type { Destination } from '../pipeline/destination.ts';
 
 const WATCHES =
   'open watches stay open, unless they lag. Raising the revision rewrites the keys and compacts the standby, so a watch that resumes from an earlier revision is canceled';
+const CHAINED =
+  "the standby has a learner. If that is another pair's, the test's writes reach its destination too, until the undo";
 const UNDO =
   "the undo needs only the test's clients to stop. Readers stay connected, and their watches see each correction";
 
@@ -29,8 +31,11 @@ export async function rehearsalWarnings(
     count => formatCountOf(count, 'watch stream'),
     (error: unknown) => `their watches could not be counted: ${errorText(error)}`,
   );
+  // A member list that cannot be read is reported with the watches.
+  const list = await client.memberList().catch(() => undefined);
   return [
     describeReaders(watches),
+    ...(list?.members.some(({ isLearner }) => isLearner) ? [CHAINED] : []),
     ...(hasRevisions(config.source) ? [WATCHES] : []),
     ...describeLeases(leases.size, config.leaseTtlFloor, config),
     UNDO,

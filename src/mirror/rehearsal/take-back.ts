@@ -1,37 +1,25 @@
-import { type ByteString, prefixEnd, utf8ToByteString } from '../../base/model/bytes.ts';
+import { type ByteString, prefixEnd } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
 import { encodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
-import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.ts';
-import { keyFilterOf } from '../../config/key-filter.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
-import { ownershipOf } from '../writer/ownership.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 import { copyToSource, recordOfUndo } from './announce-undo.ts';
+import { Cleanup } from './cleanup.ts';
 import { keyOf, type PromotedStandby, passGuard, readEvidence } from './evidence.ts';
 import { inspectDamage } from './inspect.ts';
 import { localRehearsal } from './local-record.ts';
 import { makeRoom } from './make-room.ts';
 import { RehearsalMarker } from './marker.ts';
 import { saveForFailover } from './own-writes.ts';
-import {
-  type AuthNames,
-  encodeRehearsal,
-  readAuthNames,
-  readRehearsal,
-  rehearsalKey,
-  type RehearsalRecord,
-} from './record.ts';
+import { encodeRehearsal, type RehearsalRecord, readRehearsal, rehearsalKey } from './record.ts';
 
 /** The `writer` of a checkpoint from the moment a promotion is taken back until it is claimed. */
 export const UNDO_WRITER = 'undo';
 const RETRY_MS = 2_000;
-const NO_NAMES: AuthNames = { users: [], roles: [] };
 
 /** The checkpoint from which replication continues, once it has compared all keys with its state. */
 export function withoutPromotion(checkpoint: Checkpoint): Checkpoint {
@@ -56,7 +44,7 @@ export async function discardRehearsal(standby: PromotedStandby): Promise<void> 
     const { blocker } = await inspectDamage(standby);
     if (blocker !== undefined) throw blocker;
     saved ??= await saveForFailover(standby);
-    await takeBack(standby, await findAddedNames(standby, await namesBeforeRehearsal(standby)));
+    await takeBack(standby, await cleanupOfRehearsal(standby));
     logger.warn(saved, "discarded the rehearsal's writes for a failover");
   };
   await retry(attempt, {
@@ -68,11 +56,8 @@ export async function discardRehearsal(standby: PromotedStandby): Promise<void> 
   });
 }
 
-/** Returns undefined unless the standby is in a rehearsal that has recorded them. */
-export async function namesBeforeRehearsal(
-  standby: PromotedStandby,
-): Promise<AuthNames | undefined> {
-  return (await findRecord(standby))?.auth;
+export async function cleanupOfRehearsal(standby: PromotedStandby): Promise<Cleanup> {
+  return new Cleanup(standby, (await findRecord(standby))?.auth);
 }
 
 /** Returns this rehearsal's record, from the data directory if the test has destroyed the key. */
@@ -85,40 +70,13 @@ async function findRecord(standby: PromotedStandby): Promise<RehearsalRecord | u
 }
 
 /**
- * Returns the users and roles that the standby's clients have added, which a comparison would keep
- * as foreign. At a shared destination they may be another tenant's, so there are none.
- */
-export async function findAddedNames(
-  { context: { config }, client, checkpoint }: PromotedStandby,
-  known: AuthNames | undefined,
-): Promise<AuthNames> {
-  const isSoleWriter = ownershipOf(keyFilterOf(config), checkpoint).leases;
-  if (known === undefined || !isSoleWriter || config.auth === 'skip') return NO_NAMES;
-  const { checkpoints } = await readClusterCheckpoints(client, config.checkpointPrefix);
-  if (checkpoints.some(({ clusterId }) => clusterId !== checkpoint.clusterId)) return NO_NAMES;
-  const kept = ['root', config.destUser?.split(':')[0] ?? '', ...config.destKeepUsers];
-  const keptUsers = new Set([...known.users, ...kept.map(utf8ToByteString)]);
-  const keptRoles = new Set([...known.roles, 'root']);
-  const { users, roles } = await readAuthNames(client);
-  for (const user of users.filter(name => keptUsers.has(name) && !known.users.includes(name)))
-    for (const role of (await client.userRoles(user)) ?? []) keptRoles.add(role);
-  return {
-    users: users.filter(name => !keptUsers.has(name)),
-    roles: roles.filter(name => !keptRoles.has(name)),
-  };
-}
-
-/**
  * Makes the destination a standby again. Safe to repeat. Throws PROMOTE_UNDER_WAY if its promotion
  * has been replaced by another.
  */
-export async function takeBack(standby: PromotedStandby, added: AuthNames): Promise<void> {
+export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Promise<void> {
   const { client, checkpoint } = standby;
   const isRehearsal = checkpoint.opening.kind === 'rehearsing';
   if (isRehearsal) await makeRoom(standby);
-  if ((await passGuard(standby)) === undefined) return;
-  for (const name of added.users) await deleteNamed(client, 'UserDelete', name);
-  for (const name of added.roles) await deleteNamed(client, 'RoleDelete', name);
   for (let { confirmedId } = standby; ; standby.signal.throwIfAborted()) {
     const found = await passGuard({ ...standby, confirmedId });
     if (found === undefined) return;
@@ -130,6 +88,7 @@ export async function takeBack(standby: PromotedStandby, added: AuthNames): Prom
       await client.txn(txn.finish());
       continue;
     }
+    await cleanup.carryOut();
     if (isRehearsal) {
       await new RehearsalMarker(client, keyOf(standby)).remove();
       // The test may still be deleting keys.
@@ -165,12 +124,4 @@ async function replaceRecord(
   if (!(await client.txn(txn.finish())).succeeded) return false;
   if (primary !== undefined) await copyToSource(context, primary);
   return true;
-}
-
-async function deleteNamed(client: EtcdClient, method: string, name: ByteString): Promise<void> {
-  try {
-    await client.auth(method, new Writer().byteStringField(1, name).finish());
-  } catch (error) {
-    if (!isEtcdError(error, 'name not found')) throw error;
-  }
 }

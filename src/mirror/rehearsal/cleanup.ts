@@ -1,0 +1,188 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { ROOT } from '../../base/model/auth.ts';
+import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
+import { leaseIds, leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import { CONFIRM_CLEANUP, listNames } from '../../server/status/fields/cleanup-status.ts';
+import { type AuthItem, describeItem, digestOf, readAuthStore } from '../audit/auth-items.ts';
+import { LeftoverStore } from '../audit/leftover-record.ts';
+import { ALL_KEYS, findKeys, summarize } from '../audit/leftovers.ts';
+import { type Ownership, ownershipOf } from '../writer/ownership.ts';
+import { addedSince, type Baseline, removableSince } from './baseline.ts';
+import { keyOf, type PromotedStandby } from './evidence.ts';
+import { RehearsalMarker } from './marker.ts';
+
+const REQUESTS_IN_FLIGHT = 64;
+
+type Sorted<Item> = Record<'removed' | 'kept', Item[]>;
+
+/**
+ * Deals with the additions of the standby's clients that the comparison after an undo would keep as
+ * foreign. It removes them unless they may be another tenant's, and has the audit report the rest.
+ */
+export class Cleanup {
+  readonly #standby: PromotedStandby;
+  readonly #before: Baseline | undefined;
+  readonly #filter: KeyFilter;
+  readonly #ownership: Ownership;
+  readonly #key: ByteString;
+
+  /** @param before after a real promotion, the source's users and roles */
+  constructor(standby: PromotedStandby, before: Baseline | undefined) {
+    this.#standby = standby;
+    this.#before = before;
+    this.#filter = keyFilterOf(standby.context.config);
+    this.#ownership = ownershipOf(this.#filter, standby.checkpoint);
+    this.#key = keyOf(standby);
+  }
+
+  /** Returns the warnings for the plan, and changes nothing. */
+  async describe(): Promise<string[]> {
+    const { auth, leases } = await this.#sort();
+    const removed = summarize(auth.removed.map(describeItem), [], leases.removed);
+    const kept = summarize(auth.kept.map(describeItem), await this.#findKeptKeys(), leases.kept);
+    const advice = this.#isRehearsal
+      ? `. Delete what the test made, or accept it afterwards with ${CONFIRM_CLEANUP}`
+      : '';
+    return [
+      removed && `the undo removes from the standby: ${listNames(removed)}`,
+      kept && `the undo keeps what may belong to another client: ${listNames(kept)}${advice}`,
+    ].filter(text => text !== undefined);
+  }
+
+  /** Looks again, because clients may have added more since the plan. Safe to repeat. */
+  async carryOut(): Promise<void> {
+    const { client, checkpoint } = this.#standby;
+    const { auth, leases } = await this.#sort();
+    for (const item of auth.removed) if (!(await this.#remove(item))) auth.kept.push(item);
+    await inParallel(leases.removed, REQUESTS_IN_FLIGHT, async id => {
+      await revokeLease(client, id);
+    });
+    if (!this.#isRehearsal) return;
+    await new LeftoverStore(client, this.#key).add({
+      history: checkpoint.history,
+      revision: await this.#openRevision(),
+      auth: auth.kept.map(digestOf),
+      leases: leases.kept.map(String),
+    });
+  }
+
+  get #isRehearsal(): boolean {
+    return this.#standby.checkpoint.opening.kind === 'rehearsing';
+  }
+
+  async #openRevision(): Promise<number> {
+    const { client, checkpoint } = this.#standby;
+    return checkpoint.opening.openRevision ?? (await readHeader(client, this.#key)).revision;
+  }
+
+  async #sort(): Promise<{ auth: Sorted<AuthItem>; leases: Sorted<bigint> }> {
+    const isDedicated = await this.#isDedicated();
+    return { auth: await this.#sortAuth(isDedicated), leases: await this.#sortLeases(isDedicated) };
+  }
+
+  /** An excluded prefix is a sign of another tenant only if it had keys before the rehearsal. */
+  async #isDedicated(): Promise<boolean> {
+    const { context, client, checkpoint } = this.#standby;
+    const { selection, renames, sharesKeys, checkpointPrefix } = this.#filter;
+    const { prefixes, excludePrefixes } = selection;
+    if (!this.#ownership.keys || prefixes.length > 0 || renames || sharesKeys) return false;
+    const { checkpoints } = await readClusterCheckpoints(client, context.config.checkpointPrefix);
+    if (checkpoints.some(({ clusterId }) => clusterId !== checkpoint.clusterId)) return false;
+    // No record says which users the standby had before a real promotion.
+    if (!this.#isRehearsal) return excludePrefixes.length === 0;
+    const opened = await this.#openRevision();
+    const older = await findKeys(
+      client,
+      excludePrefixes,
+      (key, found) =>
+        toNumber(found.create_revision) <= opened && !key.startsWith(checkpointPrefix),
+    );
+    return older.length === 0;
+  }
+
+  async #sortAuth(isDedicated: boolean): Promise<Sorted<AuthItem>> {
+    if (this.#before === undefined) return { removed: [], kept: [] };
+    const { context, client } = this.#standby;
+    const { auth, destKeepUsers } = context.config;
+    const now = await readAuthStore(client);
+    const users = {
+      logins: [ROOT, utf8ToByteString(client.user ?? ROOT)],
+      kept: destKeepUsers.map(utf8ToByteString),
+    };
+    const removed = isDedicated && auth !== 'skip' ? removableSince(this.#before, now, users) : [];
+    const gone = new Set(removed.map(digestOf));
+    const kept = addedSince(this.#before, now).filter(item => !gone.has(digestOf(item)));
+    return { removed, kept };
+  }
+
+  async #sortLeases(isDedicated: boolean): Promise<Sorted<bigint>> {
+    const { client, checkpoint } = this.#standby;
+    const sorted: Sorted<bigint> = { removed: [], kept: [] };
+    // The comparison revokes them if the pair owns all leases.
+    if (this.#before?.leases === undefined || this.#ownership.leases) return sorted;
+    const own = [checkpoint.opening.witness, new RehearsalMarker(client, this.#key).id];
+    const known = new Set([...this.#before.leases.map(BigInt), ...own]);
+    const added = (await leaseIds(client)).filter(id => !known.has(id));
+    await inParallel(added, REQUESTS_IN_FLIGHT, async id => {
+      const keys = await leaseKeys(client, id);
+      const isTests = keys?.length === 0 ? isDedicated : keys?.every(key => this.#owns(key));
+      sorted[isTests ? 'removed' : 'kept'].push(id);
+    });
+    return sorted;
+  }
+
+  /** A replicated key that was only changed gets its value back, even at a merged destination. */
+  async #findKeptKeys(): Promise<ByteString[]> {
+    if (this.#ownership.leases) return [];
+    const filter = this.#filter;
+    const opened = await this.#openRevision();
+    return await findKeys(this.#standby.client, ALL_KEYS, (key, found) => {
+      if (this.#owns(key) || key.startsWith(filter.checkpointPrefix)) return false;
+      return toNumber(filter.isTarget(key) ? found.create_revision : found.mod_revision) > opened;
+    });
+  }
+
+  /** In a registry, services may register at the destination under the pair's prefixes. */
+  #owns(key: ByteString): boolean {
+    return this.#ownership.keys && !this.#filter.sharesKeys && this.#filter.isTarget(key);
+  }
+
+  /** Returns false if etcd refuses, which must not stop a failover. */
+  async #remove(item: AuthItem): Promise<boolean> {
+    const { client, context } = this.#standby;
+    const [method, ...fields] = removalOf(item);
+    const request = new Writer();
+    for (const [i, field] of fields.entries()) request.byteStringField(i + 1, field);
+    try {
+      await client.auth(method, request.finish());
+      return true;
+    } catch (error) {
+      if (!(error instanceof SyncerError && error.code === 'DEST_REFUSED')) throw error;
+      context.logger.warn({ reason: error.message }, `could not remove ${describeItem(item)}`);
+      return false;
+    }
+  }
+}
+
+/** Returns a method of etcd's Auth service, and the fields of its request in order. */
+function removalOf(item: AuthItem): [string, ...ByteString[]] {
+  switch (item.kind) {
+    case 'switch':
+      return [item.enabled ? 'AuthDisable' : 'AuthEnable'];
+    case 'user':
+      return ['UserDelete', item.user];
+    case 'role':
+      return ['RoleDelete', item.role];
+    case 'grant':
+      return ['UserRevokeRole', item.user, item.role];
+    case 'permission':
+      return ['RoleRevokePermission', item.role, item.permission.key, item.permission.rangeEnd];
+  }
+}

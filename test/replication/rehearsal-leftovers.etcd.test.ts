@@ -1,0 +1,78 @@
+// @module-tag nightly
+
+import { expect, test } from 'vitest';
+import type { Status } from '../../src/server/status/status.ts';
+import { isRehearsing, REHEARSE, run, startPair, UNDO } from './rehearsal-kit.ts';
+
+const CONFIRM = ['promote', '--confirm-cleanup'];
+
+const isGood = ({ verdict }: Status): boolean => verdict?.state === 'good';
+const warnsOf =
+  (names: RegExp) =>
+  ({ verdict }: Status): boolean =>
+    verdict?.state === 'warning' && names.test(verdict.text);
+
+test("a dedicated standby loses the test's additions, and later keys are reported until a failover", async () => {
+  await using pair = await startPair(['--exclude-prefix=events/', '--dest-user=root:pw']);
+  const { source, standby, syncer, command } = pair;
+  await run(source, 'put a source');
+  await run(standby, 'user add local:pw', 'role add locals');
+  syncer.start();
+  await syncer.caughtUp();
+  await command(REHEARSE);
+  await syncer.until(isRehearsing);
+  expect(await command(CONFIRM, 3)).toContain('still open to the test');
+  const [, lease = ''] = (await standby.etcdctl(['lease', 'grant', '900'])).split(' ');
+  await run(standby, 'put events/1 test', 'user add tester:pw', 'user grant-role local locals');
+  await run(standby, 'role grant-permission locals read a', 'user add root:pw', 'auth enable');
+
+  expect(await command(UNDO)).toMatch(/removes.*enabling of auth.*"tester".*\n.*keeps.*events\/1/);
+  expect(await standby.etcdctl(['user', 'list'])).toBe('local\n');
+  expect(await standby.etcdctl(['user', 'get', 'local'])).not.toContain('locals');
+  expect(await standby.etcdctl(['role', 'get', 'locals'])).not.toContain('\ta');
+  expect(await standby.etcdctl(['lease', 'list'])).not.toContain(lease);
+  await syncer.until(warnsOf(/\(key "events\/1"\)/));
+  await run(standby, 'del events/1');
+  await syncer.until(isGood);
+
+  await run(standby, 'put late test');
+  await syncer.until(warnsOf(/key "late"/));
+  await syncer.kill('SIGTERM');
+  syncer.start();
+  await syncer.until(warnsOf(/key "late"/));
+  await syncer.kill('SIGTERM');
+  await source.members[0]?.stop('SIGKILL');
+  await run(standby, 'put later test');
+  const failover = ['promote', '--accept-loss'];
+  expect(await command([...failover, '--standby-only', '--dry-run'])).toContain('test has left');
+  expect(await command(failover)).toContain('key "late", key "later"');
+}, 240_000);
+
+test.each([[['--prefix=k/']], [['--on-nonempty=merge', '--auth=skip', '--source=watch']]])(
+  "with %j, what may be a tenant's is named until it is accepted",
+  async flags => {
+    await using pair = await startPair(flags);
+    const { source, standby, syncer, command } = pair;
+    await run(source, 'put k/a source');
+    await run(standby, 'put tenant 1');
+    syncer.start();
+    await syncer.caughtUp();
+    await command(REHEARSE);
+    await syncer.until(isRehearsing);
+    await run(standby, 'put k/a test', 'put other test', 'user add tester:pw', 'lease grant 900');
+
+    const names = /user "tester", key "other", lease \w+[.)]/;
+    expect(await command(UNDO)).toMatch(names);
+    await syncer.until(warnsOf(names));
+    await command(CONFIRM);
+    await syncer.until(isGood);
+    expect(await standby.etcdctl(['user', 'list'])).toBe('tester\n');
+    expect(await standby.etcdctl(['get', 'other'])).toContain('test');
+
+    await command(REHEARSE);
+    await syncer.until(isRehearsing);
+    await run(standby, 'put second test');
+    expect(await command(['promote', '--accept-loss'])).toContain('(key "second")');
+  },
+  240_000,
+);
