@@ -2,7 +2,7 @@ import useMemory from '../../kit/in-memory.ts';
 import { canCreateSites, SITES_REQUIREMENT } from '../../kit/sites/supported.ts';
 import { type Drill, type DrillOptions, type Findings, releaseFor } from '../findings.ts';
 import { generateLife } from './generate.ts';
-import { PLAIN_MIRROR, parseLife, printLife } from './life.ts';
+import { PLAIN_MIRROR, PLAIN_SETTINGS, parseLife, printLife } from './life.ts';
 import { runLife } from './run.ts';
 
 export const lifecycle: Drill = {
@@ -27,7 +27,7 @@ async function runSeed(seed: number, options: DrillOptions, findings: Findings):
   const given = parseLife(options.life);
   const isReplay = given.steps.length > 0;
   // A replay from an older release does not name the conditions that were added since.
-  const unnamed = isReplay && { setup: 'manual' as const, ...PLAIN_MIRROR };
+  const unnamed = isReplay && { setup: 'manual' as const, ...PLAIN_MIRROR, ...PLAIN_SETTINGS };
   const fixed = { ...unnamed, ...given.conditions };
   const generated = generateLife(seed, options.episodes, fixed);
   const life = isReplay ? { ...generated, steps: given.steps } : generated;

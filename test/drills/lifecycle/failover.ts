@@ -38,7 +38,7 @@ export async function failOver(
       (await finishedReport(world)) !== undefined
     );
   };
-  const result = await insist(world, PROMOTE, {
+  const result = await insist(world, [...PROMOTE, ...(episode.trial?.confirmation ?? [])], {
     phase,
     isMoot,
     mayRefuse: episode.hasLostDisk === true,

@@ -115,7 +115,8 @@ export const FAULTS: readonly Action[] = [
       mayLoseDisk(world) &&
       isWritable(world) &&
       world.episode.instanceLosses === 0 &&
-      !needsOnlyDisk(world),
+      !needsOnlyDisk(world) &&
+      !hasOnlyRecordOfTest(world),
     async run(world, { args: [which] }) {
       const instance = await instanceIn(world, which);
       world.episode.hasLostDisk = true;
@@ -158,6 +159,11 @@ function mayLoseDisk({ isPromoted, isMidOperation }: World): boolean {
 /** In replica mode, only a data directory can take back a promotion. Without one, it takes `adopt`. */
 function needsOnlyDisk({ isReplica, instances, episode }: World): boolean {
   return isReplica && instances.length === 1 && episode.trial !== undefined;
+}
+
+/** A single data directory may be all that knows of a wrecked standby, or of a client to hold back. */
+function hasOnlyRecordOfTest({ instances, episode, hasLostOwnKeys }: World): boolean {
+  return instances.length === 1 && (hasLostOwnKeys || episode.test?.outlastsUndo === true);
 }
 
 async function flood(world: World, writes: number, valueBytes: number): Promise<void> {

@@ -1,11 +1,13 @@
 import { Dice } from '../../oracle/dice.ts';
 import { type Action, isReplica, type Stage } from './action.ts';
+import { DESTRUCTIVE_REHEARSAL } from './destructive-rehearsal.ts';
 import { FAULTS, WAIT } from './faults.ts';
 import {
   CONDITIONS,
   type Conditions,
   type Life,
   MIRROR_CONDITIONS,
+  NEW_SETTINGS,
   ON_LOOPBACK,
   PLAIN_MIRROR,
   SITE_CONDITIONS,
@@ -32,7 +34,7 @@ export function generateLife(
   const possibleFaults = isOnSites ? [...FAULTS, ...NETWORK_FAULTS] : FAULTS;
   const conditions = drawConditions(dice, fixed);
   const events = isReplica(conditions) ? [] : MIRROR_EVENTS;
-  const operations = [...OPERATIONS, ...REHEARSALS, ...SLEEPING_INSTANCES];
+  const operations = [...OPERATIONS, ...REHEARSALS, DESTRUCTIVE_REHEARSAL, ...SLEEPING_INSTANCES];
   // A life that favors a few actions combines them in more ways than an even mix would.
   const weighted = [...operations, ...possibleFaults, ...events].map(
     row => [row.weight * dice.pick([1, 1, 4]), row] as const,
@@ -70,9 +72,11 @@ export function generateLife(
 
   for (let episode = 0; episode < episodes; episode += 1) {
     if (events.length > 0) for (let i = dice.roll(4); i > 0; i -= 1) add(choose(events));
-    const faults = dice.pick([0, 0, 0, 1, 1, 2]);
+    const rehearses = conditions.mix === 'rehearsals' && dice.chance(0.8);
+    const faults = rehearses ? 0 : dice.pick([0, 0, 0, 1, 1, 2]);
     addFaults(faults);
-    if (faults === 0) addOperation(choose(operations), false);
+    if (rehearses && fits(DESTRUCTIVE_REHEARSAL)) addOperation(DESTRUCTIVE_REHEARSAL, false);
+    else if (faults === 0) addOperation(choose(operations), false);
     else if (dice.chance(0.7))
       addOperation(choose(operations.filter(row => !row.needsHealthyPair)), true);
     add(RECOVER);
@@ -88,5 +92,13 @@ function drawConditions(dice: Dice, fixed: Partial<Conditions>): Conditions {
   const mode = fixed.mode ?? (source === 'raft' && scope === 'all' ? drawn.mode : 'mirror');
   // Mirror mode replicates users itself, so more of its lives have them.
   const mirror = mode === 'mirror' && draw({ ...MIRROR_CONDITIONS, auth: [false, true, true] });
-  return { ...ON_LOOPBACK, ...drawn, mode, ...PLAIN_MIRROR, ...mirror, ...fixed } as Conditions;
+  return {
+    ...NEW_SETTINGS,
+    ...ON_LOOPBACK,
+    ...drawn,
+    mode,
+    ...PLAIN_MIRROR,
+    ...mirror,
+    ...fixed,
+  } as Conditions;
 }

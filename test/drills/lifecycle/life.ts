@@ -46,7 +46,22 @@ export const SITE_CONDITIONS = {
 /** A seed never chooses the network, because the sites need root. */
 export const ON_LOOPBACK = { network: 'loopback', tls: false, names: false, paths: 1 } as const;
 
+/** How the drill itself works. A seed chooses none of these, and a new life has the first values. */
+const SETTINGS = {
+  /** With `rehearsals`, most operations are rehearsals. */
+  mix: ['all', 'rehearsals'],
+  /** Whether each step ends with a failover's dry run, which delays the next by seconds. */
+  dryRuns: [true, false],
+  /** Whether a test can fill the quota, and outwait a mirrored lease. */
+  smallLimits: [true, false],
+} as const;
+
+export const NEW_SETTINGS = { mix: 'all', dryRuns: true, smallLimits: true } as const;
+/** For a replay that does not name them. */
+export const PLAIN_SETTINGS = { mix: 'all', dryRuns: false, smallLimits: false } as const;
+
 const ALL_CONDITIONS = {
+  ...SETTINGS,
   ...CONDITIONS,
   ...MIRROR_CONDITIONS,
   network: ['loopback', 'sites'],

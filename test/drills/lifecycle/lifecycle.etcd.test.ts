@@ -8,7 +8,7 @@ import { runLife } from './run.ts';
 
 const LIFE = parseLife(`
   mode=replica setup=adopted a=1 b=1 instances=1 busy=true auth=false healthChecks=true forwarding=true
-  switchover recover failover:dead recover failback recover`);
+  dryRuns=false switchover recover failover:dead recover failback recover`);
 const OPERATIONS = ['failover', 'failback', 'switchover'];
 
 test('a pair keeps its writes through a short life', { timeout: 600_000 }, async () => {

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { DESTRUCTIVE_REHEARSAL } from './destructive-rehearsal.ts';
 import { FAULTS } from './faults.ts';
 import { generateLife } from './generate.ts';
 import { Ledger } from './ledger.ts';
@@ -34,9 +35,14 @@ describe.each([
     const events = MIRROR_EVENTS.filter(
       ({ name }) => network === 'loopback' || name !== 'moved-address',
     );
-    const all = [...OPERATIONS, ...REHEARSALS, ...SLEEPING_INSTANCES, ...faults, ...events].flatMap(
-      ({ name, phases = [] }) => [undefined, ...phases].map(phase => `${name}@${phase}`),
-    );
+    const all = [
+      ...OPERATIONS,
+      ...REHEARSALS,
+      DESTRUCTIVE_REHEARSAL,
+      ...SLEEPING_INSTANCES,
+      ...faults,
+      ...events,
+    ].flatMap(({ name, phases = [] }) => [undefined, ...phases].map(phase => `${name}@${phase}`));
     expect(all.filter(each => !reached.has(each))).toEqual([]);
   });
 });

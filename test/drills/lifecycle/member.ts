@@ -18,6 +18,8 @@ export interface StoredKey {
 export class Member implements AsyncDisposable {
   readonly server: EtcdMember;
   readonly advertisedClientUrl: string;
+  /** The password that root may have instead of its usual one. */
+  otherPassword: string | undefined;
   readonly #keyRoot: string;
   readonly #client: MemberClient;
   #initialFlags: readonly string[] = [];
@@ -67,7 +69,7 @@ export class Member implements AsyncDisposable {
       return await this.#send(method, request);
     } catch (error) {
       if (!NEEDS_LOGIN.test(refusalOf(error))) throw error;
-      this.#token = (await this.#send<{ token: string }>('Auth/Authenticate', ROOT)).token;
+      this.#token = await this.#logIn();
       return await this.#send(method, request);
     }
   }
@@ -90,6 +92,12 @@ export class Member implements AsyncDisposable {
     return revisionIn(
       await this.call('KV/Put', { key: this.#stored(key), value: Buffer.from(value), lease }),
     );
+  }
+
+  async renew(lease: string): Promise<void> {
+    // The read logs in if necessary.
+    await this.revision();
+    await this.#client.firstOf('Lease/LeaseKeepAlive', { ID: lease }, this.#token);
   }
 
   async delete(key: string): Promise<void> {
@@ -121,6 +129,13 @@ export class Member implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await this.kill();
     this.#client.close();
+  }
+
+  async #logIn(): Promise<string> {
+    const { name, password: usual } = ROOT;
+    const other = this.otherPassword;
+    const password = other !== undefined && (await this.acceptsLogin(name, other)) ? other : usual;
+    return (await this.#send<{ token: string }>('Auth/Authenticate', { name, password })).token;
   }
 
   #stored(key: string): Buffer {

@@ -8,6 +8,7 @@ import { insist, killLaterEachTime, WATCH_MS } from './commands.ts';
 import { ensure } from './procedures.ts';
 import { hostOf, outputOf, succeed } from './reverse.ts';
 import { addUser, setPassword, writeForeignKeys } from './tenants.ts';
+import { cleanUpAfterTest } from './test-cleanup.ts';
 import type { Trial, World } from './world.ts';
 
 /* rehearsal.md. Clients stay at the primary, while others write to the promoted standby. */
@@ -88,26 +89,31 @@ export const REHEARSALS: readonly Action[] = [REHEARSE, MISTAKEN_PROMOTION, TAKE
 /** Takes back whatever is left of a trial, once the faults have ended. */
 export async function finishTrial(world: World): Promise<void> {
   const { episode } = world;
-  if (episode.trial === undefined) return;
-  await world.until('the promotion to end', () => !episode.operation?.command.isRunning);
-  await succeed(world, await prepareUndo(world));
-  episode.trial = undefined;
+  if (episode.trial !== undefined) {
+    await world.until('the promotion to end', () => !episode.operation?.command.isRunning);
+    await succeed(world, await prepareUndo(world));
+    episode.trial = undefined;
+  }
+  await cleanUpAfterTest(world);
 }
 
 /** Stops the clients first, because a standby in replica mode must not commit their writes itself. */
 async function begin(world: World, clusterId: string | undefined): Promise<Trial> {
   await world.clients.stop();
   world.episode.trial = { clusterId };
+  world.episode.test = { site: world.standby, damage: new Set() };
   return world.episode.trial;
 }
 
 /** Returns the command's arguments. */
 async function prepareUndo(world: World): Promise<string[]> {
-  const { trial } = world.episode;
+  const { trial, test } = world.episode;
   ok(trial);
-  await world.clients.stopTrial();
+  // A mirror's undo refuses while clients write, so there the client only returns afterwards.
+  if (!(world.isReplica && test?.outlastsUndo)) await world.clients.stopTrial();
   trial.isRehearsing = false;
-  return trial.clusterId === undefined ? UNDO : [...UNDO, `--cluster-id=${trial.clusterId}`];
+  const { clusterId, confirmation = [] } = trial;
+  return [...UNDO, ...(clusterId === undefined ? confirmation : [`--cluster-id=${clusterId}`])];
 }
 
 /** Everything that the pair's tenant does there must be discarded, and nothing that another does. */
@@ -126,7 +132,7 @@ async function useStandby(world: World): Promise<void> {
 }
 
 /** Returns the revision of a new write at the primary. */
-async function writeUntilReceived(world: World): Promise<number> {
+export async function writeUntilReceived(world: World): Promise<number> {
   const member = world.primary.any;
   const { revision, index } = await world.eventually('a write', async () => {
     const key = await world.clients.write(member);

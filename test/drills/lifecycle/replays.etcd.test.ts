@@ -2,12 +2,13 @@
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
-import { type Conditions, ON_LOOPBACK, PLAIN_MIRROR, parseLife } from './life.ts';
+import { type Conditions, ON_LOOPBACK, PLAIN_MIRROR, PLAIN_SETTINGS, parseLife } from './life.ts';
 import { runLife } from './run.ts';
 
 const PLAIN: Conditions = {
   ...ON_LOOPBACK,
   ...PLAIN_MIRROR,
+  ...PLAIN_SETTINGS,
   mode: 'replica',
   setup: 'manual',
   a: 1,

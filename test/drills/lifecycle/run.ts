@@ -4,6 +4,8 @@ import { join } from 'node:path';
 import { throwIfCrashed } from '../../kit/crashes.ts';
 import type { Action } from './action.ts';
 import { checkRecovered, checkStep } from './checks.ts';
+import { DESTRUCTIVE_REHEARSAL } from './destructive-rehearsal.ts';
+import { checkFailoverAnswer } from './failover-answer.ts';
 import { FAULTS, WAIT } from './faults.ts';
 import { type Conditions, type Life, printLife, printStep, type Step } from './life.ts';
 import { LoopbackNetwork } from './loopback-network.ts';
@@ -23,6 +25,7 @@ const ALL_FAULTS = [...FAULTS, ...NETWORK_FAULTS];
 const ACTIONS: readonly Action[] = [
   ...OPERATIONS,
   ...REHEARSALS,
+  DESTRUCTIVE_REHEARSAL,
   ...SLEEPING_INSTANCES,
   ...ALL_FAULTS,
   ...MIRROR_EVENTS,
@@ -66,6 +69,7 @@ export async function runLife(
       if (step.phase === undefined || !(world.isMidOperation || world.episode.isAdopting))
         await world.observe();
       if (step.phase === undefined && action !== RECOVER) await checkStep(world);
+      if (step.phase === undefined) await checkFailoverAnswer(world);
     }
     return { steps: taken, writes: ledger.acknowledged };
   } catch (error) {

@@ -17,6 +17,8 @@ export class Site implements AsyncDisposable {
   /** What precedes the names of the pair's keys here. It is empty if the pair has all keys. */
   readonly keyRoot: string;
   members: readonly Member[] = [];
+  /** For the members that are created from now on. */
+  readonly flags: string[] = [];
   readonly #programs: EtcdBinaries;
   readonly #dir: string;
   readonly #network: Network;
@@ -71,6 +73,7 @@ export class Site implements AsyncDisposable {
     const host = await this.#network.addMemberHost(this.name);
     const flags = [
       ...host.flags,
+      ...this.flags,
       '--bcrypt-cost=4',
       `--snapshot-count=${RETAINED_ENTRIES}`,
       `--${line === '3.5' ? 'experimental-' : ''}snapshot-catchup-entries=${RETAINED_ENTRIES}`,

@@ -53,7 +53,7 @@ export async function addTenants(world: World): Promise<void> {
 
 /** Writes a tenant's keys outside the pair's scope, and expects them to stay as they are then. */
 export async function writeForeignKeys(world: World, tenant: Tenant, home: Site): Promise<void> {
-  const lease = String(100 + world.tenants.indexOf(tenant));
+  const lease = leaseOf(world, tenant);
   const value = Buffer.from(tenant.name);
   await ensure(world, home, 'Lease/LeaseGrant', { ID: lease, TTL: LEASE_TTL });
   for (const key of foreignKeys(world, tenant))
@@ -61,6 +61,10 @@ export async function writeForeignKeys(world: World, tenant: Tenant, home: Site)
   tenant.expected = await world.eventually(`${tenant.name}'s data`, () =>
     stateOf(world, tenant, home),
   );
+}
+
+export function leaseOf({ tenants }: World, tenant: Tenant): string {
+  return String(100 + tenants.indexOf(tenant));
 }
 
 export async function addUser(world: World, tenant: Tenant): Promise<void> {

@@ -8,6 +8,7 @@ import type { Program } from '../../kit/program.ts';
 import { HTTP_TOKEN } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 import { Clients } from './clients.ts';
+import type { Damage } from './damage.ts';
 import type { Instance } from './instance.ts';
 import type { Conditions } from './life.ts';
 import type { Network, VirtualPort } from './network.ts';
@@ -17,6 +18,9 @@ import type { Tenant } from './tenants.ts';
 import { certificateFlags } from './tls.ts';
 
 export const LOG_MAX_BYTES = 2 * 1024 ** 2;
+/** In seconds. */
+export const SHORT_TTL = 15;
+const SMALL_QUOTA_BYTES = 48 * 1024 ** 2;
 const RETRY_MS = 200;
 const KEY_ROOTS = {
   all: { a: '', b: '' },
@@ -39,6 +43,15 @@ export interface Trial {
   isRehearsing?: boolean;
   /** etcd-syncer has received the primary's writes up to this revision. */
   receivedRevision?: number;
+  /** The flags that end it after the test has erased the standby's proof. */
+  confirmation?: readonly string[];
+}
+
+/** What a trial's clients have done. It lasts beyond the trial, until the operator has cleaned up. */
+export interface Test {
+  readonly site: Site;
+  readonly damage: Set<Damage>;
+  outlastsUndo?: boolean;
 }
 
 /** What has happened since the last `recover`. It decides what the pair can be held to. */
@@ -50,6 +63,7 @@ interface Episode {
   abandoned?: Site | undefined;
   /** Set until the standby is known to be a standby again, or the primary. */
   trial?: Trial | undefined;
+  test?: Test | undefined;
   hasLostDisk?: true;
   hasShrunkStandby?: true;
   /** The standby may be an ordinary cluster, which would commit a client's write by itself. */
@@ -96,6 +110,8 @@ export class World implements AsyncDisposable {
       new Site('a', roots.a, programs, this.#dir, this.network),
       new Site('b', roots.b, programs, this.#dir, this.network),
     ];
+    if (conditions.smallLimits)
+      for (const { flags } of this.sites) flags.push(`--quota-backend-bytes=${SMALL_QUOTA_BYTES}`);
     this.primary = this.sites[0];
     this.#configuredSource = this.primary;
     // A standby in replica mode must forward a write or reject it, so clients keep trying there.
@@ -130,6 +146,12 @@ export class World implements AsyncDisposable {
     return !(hasFaults || isAdopting || trial || this.isMidOperation);
   }
 
+  /** True if a test has destroyed what etcd-syncer keeps at the standby. */
+  get hasLostOwnKeys(): boolean {
+    const damage = this.episode.test?.damage;
+    return damage !== undefined && (damage.has('delete-all') || damage.has('overwrite'));
+  }
+
   get isReversed(): boolean {
     return this.primary !== this.#configuredSource;
   }
@@ -160,7 +182,7 @@ export class World implements AsyncDisposable {
 
   /** Writes the current addresses into an instance's options. */
   configure(instance: Instance): void {
-    const { mode, instances, forwarding } = this.conditions;
+    const { mode, instances, forwarding, smallLimits } = this.conditions;
     const { haFlags, identity } = instance.host;
     const source = this.#configuredSource;
     const standby = this.#otherThan(source);
@@ -189,6 +211,7 @@ export class World implements AsyncDisposable {
         this.isManual ? ['source', 'peer'] : ['source', 'peer', 'dest'],
       ),
       ...(this.isReplica && forwarding ? ['--forward-writes'] : []),
+      ...(!this.isReplica && smallLimits ? [`--lease-ttl-floor=${SHORT_TTL}s`] : []),
     ];
   }
 
