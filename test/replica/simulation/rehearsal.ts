@@ -4,7 +4,7 @@ import type { Stage } from './schedule.ts';
 /* `promote --rehearsal` and `promote --undo`. `Operator.converge` undoes whatever is still open. */
 
 /** A rehearsal is refused for 30 s after a forwarded write. */
-const QUIET_MS = 31_000;
+export const QUIET_MS = 31_000;
 const STEPS = ['adopting', 'fencing', 'saving', 'seeding'];
 
 /** Returns false if the faults have kept it from beginning. */

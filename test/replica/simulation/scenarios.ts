@@ -14,6 +14,7 @@ import { Disk } from './machine/disk.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
 import { insist, launch, RELEASE, STANDBY_ONLY } from './recovery.ts';
+import { QUIET_MS } from './rehearsal.ts';
 import { Resizer } from './resize.ts';
 import { BEGIN, randomSchedule } from './schedule.ts';
 import { type SleepPoint, sleepThroughOperations } from './sleeper.ts';
@@ -669,6 +670,22 @@ export const SCENARIOS = {
     await waitFor(world, 'its last step', () => active.status?.promotion?.step === 'done');
     const accepted = await Promise.all([operator.failBack(active), operator.failBack(passive)]);
     assert(accepted.includes(false), 'both failbacks were accepted');
+    await operator.converge();
+  },
+
+  'crash-before-rehearsal-record': async (world: World): Promise<void> => {
+    const { operator, active } = await setUp(world, 1);
+    world.unused = world.clusters[1];
+    await world.sleep(QUIET_MS);
+    world.once('before undo rehearsing', active, () => active.crash());
+    await operator.rehearse(active);
+    await waitFor(world, 'the crash', () => !active.isUp);
+    active.start();
+    const hasSettled = (): boolean =>
+      ['promoted', 'rehearsing'].includes(active.status?.phase ?? '');
+    await world.until(hasSettled, 10_000, 5);
+    assert(active.status?.phase === 'rehearsing', `the phase is ${active.status?.phase}`);
+    world.unused = undefined;
     await operator.converge();
   },
 

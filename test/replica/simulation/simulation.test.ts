@@ -47,6 +47,7 @@ const TITLES: Readonly<Record<Name, string>> = {
   'stop-after-stepping-down': 'an instance that is stepping down stops without an error',
   'two-failbacks-at-once': 'two instances never both begin a failback',
   'second-failback': 'a plan is refused if the direction changes meanwhile',
+  'crash-before-rehearsal-record': 'an interrupted rehearsal is never reported as a promotion',
   'undo-seeding-unknown-to-one':
     "an undo saves the writes that a successor's second attempt has let through",
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',

@@ -33,7 +33,9 @@ export function assessPromoting({ promotion, replica }: Status): Assessment {
     return { kind: 'promotion stalled', state: 'bad', text, detail: '' };
   }
   const progressText = progress === undefined ? '' : `: ${describeStepProgress(progress)}`;
-  const text = 'Promotion in progress: do not switch clients yet';
+  const text = promotion?.rehearsal
+    ? 'A rehearsal is starting: keep the clients at the source'
+    : 'Promotion in progress: do not switch clients yet';
   return {
     kind: 'promoting',
     state: 'warning',
