@@ -6,8 +6,7 @@ import type { KnownPromotion } from '../primary/promoted-data.ts';
 /** `promote --undo`, or a failover during a rehearsal. The target is the promoted standby. */
 export interface UndoEvidence {
   readonly kind: 'undo';
-  /** Whether the promotion to take back is a rehearsal. */
-  readonly isRehearsal: boolean;
+  readonly undoes: 'rehearsal' | 'promotion';
   /** Which promotion the target says it is in; undefined if its mark is missing or unreadable. */
   readonly mark: 'same' | 'other-rehearsal' | 'other-promotion' | undefined;
   /**

@@ -63,18 +63,17 @@ function objectionTo(evidence: Evidence): Objection | undefined {
 }
 
 function objectionToUndo(evidence: UndoEvidence): Objection | undefined {
-  const { isRehearsal, mark, trace, heldBy, isPrimary } = evidence;
-  const name = isRehearsal ? 'rehearsal' : 'promotion';
-  if (heldBy === 'another') return outdated(`another instance has undone the ${name}`);
+  const { undoes, mark, trace, heldBy, isPrimary } = evidence;
+  if (heldBy === 'another') return outdated(`another instance has undone the ${undoes}`);
   // Every real promotion replaces the mark, so a primary record beside it is from an earlier one.
   if (mark === 'same') return undefined;
   if (mark === 'other-rehearsal') return outdated('the standby is in a later rehearsal');
-  if (mark === 'other-promotion' || (isPrimary && (isRehearsal || trace === 'erased')))
-    return primary(`the standby has been promoted again since that ${name}, and is the primary`);
+  if (mark === 'other-promotion' || (isPrimary && (undoes === 'rehearsal' || trace === 'erased')))
+    return primary(`the standby has been promoted again since that ${undoes}, and is the primary`);
   if (trace === 'erased')
-    return outdated(`the standby has been erased or seeded again since that ${name}`);
+    return outdated(`the standby has been erased or seeded again since that ${undoes}`);
   if (trace === 'present' || heldBy === 'this-undo') return undefined;
-  return unproven(`the standby does not prove that it still holds that ${name}'s data`);
+  return unproven(`the standby does not prove that it still holds that ${undoes}'s data`);
 }
 
 function objectionToFailback({ pair, wasLed }: FailbackEvidence): Objection | undefined {

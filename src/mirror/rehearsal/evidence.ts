@@ -79,7 +79,10 @@ export async function readEvidence(standby: PromotedStandby): Promise<StandbyEvi
   const { context, client } = standby;
   const { opening, clusterId } = standby.checkpoint;
   const found = await readKey(client, keyOf(standby));
-  const undo = { kind: 'undo', isRehearsal: opening.kind === 'rehearsing' } as const;
+  const undo = {
+    kind: 'undo',
+    undoes: opening.kind === 'rehearsing' ? 'rehearsal' : 'promotion',
+  } as const;
   if (found.checkpoint !== undefined) {
     const stored = found.checkpoint.opening;
     return stored && { ...found, evidence: { ...undo, mark: compare(stored, opening) } };
@@ -111,7 +114,7 @@ export function refusalOf(
   const objection = findObjection(evidence, confirmedId === id);
   if (objection === undefined) return refuseOtherId(standbyId, confirmedId);
   const remedy =
-    objection.kind === 'unproven' && evidence.isRehearsal
+    objection.kind === 'unproven' && evidence.undoes === 'rehearsal'
       ? `: if only the test has used it, add --cluster-id=${id} to the undo or the failover`
       : '';
   return new SyncerError('PROMOTE_UNDER_WAY', objection.reason + remedy);

@@ -124,7 +124,7 @@ export class UndoRequests implements UndoApi {
       waiting.isCancellable = false;
       waiting.reason = [DISCARDS, ...warnings].join('; ');
     });
-    if (operations.undo?.steps.isRehearsal === false)
+    if (operations.undo?.steps.undoes === 'promotion')
       await operations.undo.abort('a failover was requested');
   }
 
@@ -171,11 +171,11 @@ export class UndoRequests implements UndoApi {
     const { undo } = record;
     const promotion = undo?.promotion ?? (await this.#readRealPromotion());
     if (promotion === undefined) return undefined;
-    const isRehearsal = endingOf(undo).kind === 'rehearsal';
-    if (isFailover && !isRehearsal && undo?.pending === undefined)
+    const undoes = endingOf(undo).kind;
+    if (isFailover && undoes === 'promotion' && undo?.pending === undefined)
       throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted with its own data');
     const { signal } = this.#context;
-    const request = { promotion, isRehearsal, isFailover, interrupted: undo?.pending, signal };
+    const request = { promotion, undoes, isFailover, interrupted: undo?.pending, signal };
     const [checked, { blocker, doubt }] = await Promise.all([
       planUndo(context, request),
       guardUndo(context, undoTargetOf(promotion, undo)),

@@ -110,7 +110,7 @@ export async function readUndoEvidence(
     heldBy === 'this-undo' && (pending?.step === 'seeding' || pending?.step === 'rolling-back');
   return {
     kind: 'undo',
-    isRehearsal: ending.kind === 'rehearsal',
+    undoes: ending.kind,
     mark: seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(keys?.mark, target),
     ...(leader === 'unknown' && !(mayHaveSeeded || isRebuilt) && { trace: 'erased' }),
     ...(leader === 'removed' && !isInDoubt && { trace: 'present' }),

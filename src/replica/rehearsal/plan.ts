@@ -25,6 +25,7 @@ import { isVirtual } from '../cluster/standby-cluster.ts';
 import { undoName } from '../cluster/undo-mark.ts';
 import { quorumOf } from '../core/adoption.ts';
 import { termLimitAfter } from '../core/claim.ts';
+import type { Ending } from '../core/ending.ts';
 import { type ClientPort, countWatchers } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
@@ -44,7 +45,7 @@ const RESTORE_LOGIN =
 
 export interface UndoRequest {
   readonly promotion: PromotionToUndo;
-  readonly isRehearsal: boolean;
+  readonly undoes: Ending['kind'];
   /** A failover needs neither the source, nor every member, nor the standby's clients to have left. */
   readonly isFailover: boolean;
   /** The undo that this one continues. The standby may then have no leader. */
@@ -61,7 +62,7 @@ export interface CheckedUndo {
   readonly warnings: readonly string[];
 }
 
-type Goal = Pick<UndoRequest, 'promotion' | 'isRehearsal' | 'isFailover'>;
+type Goal = Pick<UndoRequest, 'promotion' | 'undoes' | 'isFailover'>;
 
 interface Membership extends Pick<PendingUndo, 'real' | 'virtual'> {
   readonly extras: readonly Member[];
@@ -72,7 +73,7 @@ interface Membership extends Pick<PendingUndo, 'real' | 'virtual'> {
 }
 
 export async function planUndo(context: Context, request: UndoRequest): Promise<CheckedUndo> {
-  const { isRehearsal, isFailover, interrupted } = request;
+  const { undoes, isFailover, interrupted } = request;
   let standby: CheckedUndo = { adoption: interrupted, blockers: [], warnings: [] };
   const problems = await Promise.all([
     !isFailover &&
@@ -81,7 +82,8 @@ export async function planUndo(context: Context, request: UndoRequest): Promise<
       problemOf(async () => {
         standby = await inspectStandby(context, request);
       }, NOT_READY),
-    !(isRehearsal || context.config.join) &&
+    undoes === 'promotion' &&
+      !context.config.join &&
       'the promotion has removed the learner: restart etcd-syncer with --join and --after-promote',
   ]);
   const blockers = problems.filter(problem => typeof problem === 'string');
@@ -95,7 +97,7 @@ export async function findDamage(
 ): Promise<string | undefined> {
   return await problemOf(async () => {
     using peers = await openPeerClient(standbyPeerSettings(context.config), context.logger);
-    const request = { promotion, isRehearsal: true, isFailover: false };
+    const request = { promotion, undoes: 'rehearsal', isFailover: false } as const;
     const { responding, hasLeader } = await inspectMembers(context, peers, request);
     using _ = hasLeader ? await logIn(context, peers, responding) : undefined;
   }, NOT_READY);
@@ -134,7 +136,7 @@ export async function proveSource(
 
 async function inspectStandby(context: Context, request: UndoRequest): Promise<CheckedUndo> {
   const { config, logger } = context;
-  const { promotion, isRehearsal, isFailover } = request;
+  const { promotion, undoes, isFailover } = request;
   using peers = await openPeerClient(standbyPeerSettings(config), logger);
   const { responding, hasLeader, ...members } = await inspectMembers(context, peers, request);
   const blockers: string[] = [];
@@ -158,7 +160,8 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
   if (watchers > 0) blockers.push(describeOpenWatches(watchers));
   const databaseBytes = toNumber((await client.status()).dbSize);
   const shortage = await diskSpaceShortage(config.dataDir.path, databaseBytes);
-  if (isRehearsal) warnings.push(...(await saveWarnings(config.dataDir.path, databaseBytes)));
+  if (undoes === 'rehearsal')
+    warnings.push(...(await saveWarnings(config.dataDir.path, databaseBytes)));
   else if (shortage)
     blockers.push(`the data directory has no room for the standby's data (${shortage})`);
   const { term, revision } = await readHeader(client, FROM_KEY);
@@ -179,10 +182,10 @@ async function inspectMembers(
   peers: PeerClient,
   request: Goal,
 ): Promise<Membership> {
-  const { promotion, isRehearsal, isFailover } = request;
+  const { promotion, undoes, isFailover } = request;
   const listed = await listStandby(config, peers, promotion);
   const ports = new PeerPorts(peers.http, promotion.standby, logger);
-  const extras = isRehearsal ? await findExtras(ports, listed) : [];
+  const extras = undoes === 'rehearsal' ? await findExtras(ports, listed) : [];
   const real = listed.filter(member => !extras.includes(member));
   if (real.some(({ isLearner }) => isLearner))
     throw new SyncerError('ADOPTION_REFUSED', 'it has a learner: promote or remove that');
@@ -231,7 +234,7 @@ async function listStandby(
 
 /** Each instance gets its former URLs back. The first member leads, and so is this instance's. */
 function virtualMembers(config: Config, request: Goal, count: number): Member[] {
-  const { promotion, isRehearsal } = request;
+  const { promotion, undoes } = request;
   const ownUrls = standbyAdvertiseUrls(config);
   const own = ownUrls.filter(url => !isWildcard(url)).map(url => onAllPaths(config, url).sort());
   const candidates = [...promotion.virtualUrls, ...own]
@@ -245,7 +248,7 @@ function virtualMembers(config: Config, request: Goal, count: number): Member[] 
   );
   const onePerOwner = ordered.filter((_, i) => owners.indexOf(owners[i]) === i);
   const kept = [...new Set([...onePerOwner, ...ordered])].slice(0, count);
-  const firstId = isRehearsal ? newMarkedId() : newMemberId();
+  const firstId = undoes === 'rehearsal' ? newMarkedId() : newMemberId();
   return ordered
     .filter(each => kept.includes(each))
     .map((each, i) => ({

@@ -12,6 +12,7 @@ import { saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
+import type { Ending } from '../core/ending.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { UndoStep } from '../core/undo.ts';
 import type { ReportedOperation } from '../operation/attempt.ts';
@@ -70,7 +71,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   readonly plan: ReportedOperation<UndoStep>['plan'];
   readonly startedAt: Date;
-  readonly isRehearsal: boolean;
+  readonly undoes: Ending['kind'];
   waitingFor: () => string | undefined = () => this.#cluster?.waitingFor();
   readonly #host: OperationHost;
   readonly #options: UndoOptions;
@@ -99,7 +100,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       standby: { clusterId: promotion.standby },
     };
     this.startedAt = new Date(pending.startedMs);
-    this.isRehearsal = endingOf(host.store.record.undo).kind === 'rehearsal';
+    this.undoes = endingOf(host.store.record.undo).kind;
     this.#saved = pending.saved;
     this.#unsaved = pending.unsaved;
     this.#epoch = pending.epoch;
@@ -167,7 +168,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     const { attempts, undone, rehearsal } = required(this.#host.store.record.undo, 'the record');
     const ended = { attempts: attempts + 1, pending: undefined };
     if (outcome === 'rolled-back')
-      return await this.#write({ ...ended, ...(!this.isRehearsal && { promotion: undefined }) });
+      return await this.#write({
+        ...ended,
+        ...(this.undoes === 'promotion' && { promotion: undefined }),
+      });
     await forgetPromotion(this.#context.config.dataDir);
     await this.#write({
       ...ended,
@@ -199,7 +203,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   /** A failover ends a rehearsal, but wants a real promotion to stand. */
   get #isFailover(): boolean {
-    return this.isRehearsal && this.#options.isFailoverRequested();
+    return this.undoes === 'rehearsal' && this.#options.isFailoverRequested();
   }
 
   get #roles(): Roles {
@@ -255,7 +259,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     if (this.#objection !== undefined)
       throw new SyncerError('ADOPTION_REFUSED', describeObjection(this.#objection, promotion));
     // A failback since the plan would have left the promoted cluster as it was.
-    if (!(this.isRehearsal || this.#wasHeld))
+    if (this.undoes === 'promotion' && !this.#wasHeld)
       await orAborted(proveSource(this.#context, { promotion, signal }), signal);
     const { http, tls: peerTls } = required(this.#peers, "the standby's peer client");
     const ports = new PeerPorts(http, promotion.standby, this.#context.logger);
@@ -276,7 +280,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
         return MemberClients.openUnchecked(this.#context, options);
       });
     await this.#cluster.logIn(logIn, signal);
-    if (!this.isRehearsal)
+    if (this.undoes === 'promotion')
       this.#epoch = await nextStandbyEpoch(this.#context, options, this.#roles);
   }
 
@@ -295,9 +299,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       commonRevision: promotion.openRevision,
       signal,
     };
-    const outcome = this.isRehearsal
-      ? await saveRehearsal(options, () => this.#isFailover)
-      : await saveChanges(options);
+    const outcome =
+      this.undoes === 'rehearsal'
+        ? await saveRehearsal(options, () => this.#isFailover)
+        : await saveChanges(options);
     this.#saved = 'unsaved' in outcome ? undefined : outcome;
     this.#unsaved = 'unsaved' in outcome ? outcome.unsaved : undefined;
     this.#revision = this.#saved?.revision ?? from.revision;
@@ -332,7 +337,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       if (await this.#yieldToFailover()) return 'refused';
       await pause(POLL_MS, halt);
     }
-    if (this.isRehearsal) return undefined;
+    if (this.undoes === 'rehearsal') return undefined;
     this.waitingFor = () => 'the source to store the primary record';
     const epoch = this.#epoch ?? pending.startedMs;
     const record = { ...this.#roles, epoch, cause: 'undo', isOpen: true } as const;
@@ -342,7 +347,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   /** Without a base, a failover needs the standby's own data. Returns true if that is untouched. */
   async #yieldToFailover(): Promise<boolean> {
-    if (this.isRehearsal || !this.#options.isFailoverRequested()) return false;
+    if (this.undoes === 'rehearsal' || !this.#options.isFailoverRequested()) return false;
     const isUntouched = async (): Promise<boolean> =>
       (await readRecordSummary(this.#context.config.dataDir.standby))?.lastTerm === 0;
     if (!(await isUntouched())) return false;

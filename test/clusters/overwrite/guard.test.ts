@@ -10,7 +10,7 @@ import { type ClusterView, unseen } from '../../../src/clusters/primary/decide.t
 const [OLD, PROMOTED] = [0xan, 0xbn];
 
 function undo(found: Partial<UndoEvidence>): Evidence {
-  return { kind: 'undo', isRehearsal: true, mark: undefined, ...found };
+  return { kind: 'undo', undoes: 'rehearsal', mark: undefined, ...found };
 }
 
 function naming(primary: bigint, epoch: number): Partial<ClusterView> {
@@ -65,7 +65,7 @@ const ALLOWED: Record<string, Evidence> = {
   'a rehearsal at a former primary': undo({ mark: 'same', isPrimary: true }),
   'a rehearsal whose keys were deleted': undo({ trace: 'present' }),
   'an undo behind its own fence': undo({ heldBy: 'this-undo' }),
-  'the undo of a real promotion': undo({ isRehearsal: false, trace: 'present', isPrimary: true }),
+  'the undo of a real promotion': undo({ undoes: 'promotion', trace: 'present', isPrimary: true }),
   'a failback after the latest promotion': failback(naming(OLD, 1), naming(PROMOTED, 2)),
   "a failback after an earlier release's promotion": failback({}, {}),
   "a failback from a backup with the promotion's record": promotedData(naming(PROMOTED, 2), {
@@ -121,7 +121,7 @@ const REFUSED: Record<Objection['kind'], Record<string, Evidence>> = {
     "the undo of a rehearsal's promoted data": undo({ mark: 'other-promotion', trace: 'present' }),
     'the undo of a rehearsal at the recorded primary': undo({ trace: 'present', isPrimary: true }),
     'the undo of an earlier promotion': undo({
-      isRehearsal: false,
+      undoes: 'promotion',
       trace: 'erased',
       isPrimary: true,
     }),
