@@ -56,6 +56,24 @@ const REPLICA_FOLDERS = [
   'control',
   '.',
 ];
+/** Likewise inside src/mirror. A nested folder counts as its parent. */
+const MIRROR_FOLDERS = [
+  'writer',
+  'guards',
+  'check',
+  'ha',
+  'source',
+  'audit',
+  'preflight',
+  'failback',
+  'pipeline',
+  'independent',
+  'rehearsal',
+  'promote',
+  'resync',
+  'bootstrap',
+  '.',
+];
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
 const LEARNER_ONLY = ['apply', 'raft', 'transport', 'learner'];
 const PURE =
@@ -111,6 +129,14 @@ test('imports point down inside replica mode', () => {
     REPLICA_FOLDERS.indexOf(dirname(relative('replica', file)));
   expect(files.filter(file => isReplica(file) && level(file) < 0)).toEqual([]);
   expect(imports((from, to) => isReplica(from) && level(to) > level(from))).toEqual([]);
+});
+
+test('imports point down inside mirror mode', () => {
+  const isMirror = (file: string): boolean => folderOf(file) === 'mirror';
+  const level = (file: string): number =>
+    MIRROR_FOLDERS.indexOf(folderOf(dirname(relative('mirror', file))));
+  expect(files.filter(file => isMirror(file) && level(file) < 0)).toEqual([]);
+  expect(imports((from, to) => isMirror(from) && level(to) > level(from))).toEqual([]);
 });
 
 test('only the controller starts directions and sessions, changes roles and admits requests', () => {

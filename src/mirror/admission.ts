@@ -22,7 +22,11 @@ export function admit(
   request: AdmissionRequest,
   facts: AdmissionFacts,
 ): 'run' | 'wait' | SyncerError {
-  const canRun = facts.pipeline === 'writing' || (role.name === 'rehearsing' && request.dryRun);
+  // During a rehearsal, the pipeline that has begun it may still be closing.
+  const canRun =
+    role.name === 'rehearsing'
+      ? request.dryRun && facts.pipeline === 'open'
+      : facts.pipeline === 'writing';
   return findRefusal(role, promotionForm(request), facts) ?? (canRun ? 'run' : 'wait');
 }
 
@@ -39,7 +43,7 @@ export function findRefusal(
 
 /** The role follows the pipeline and the election with a delay. */
 function rowOf({ name }: Role, { pipeline, ha }: AdmissionFacts): keyof typeof ROLES {
-  if (name === 'passive' || name === 'halted') return name;
+  if (name === 'passive' || name === 'halted' || name === 'rehearsing') return name;
   if (name === 'starting' && ha?.writer !== undefined) return 'passive';
   if (pipeline === 'writing') return 'replicating';
   if (name !== 'connecting' && name !== 'replicating') return name;

@@ -115,12 +115,6 @@ export class Direction {
     };
   }
 
-  /** Ends the current direction's work, so that the process starts again. */
-  restart(reason: string): void {
-    this.#configured.logger.info(reason);
-    this.#turn.abort(new SyncerError('INTERRUPTED', reason));
-  }
-
   /** Asks the clusters at once, if a change of direction may explain an error. */
   async checkAfter({ code }: SyncerError): Promise<void> {
     const { config, signal } = this.#configured;
@@ -156,7 +150,9 @@ export class Direction {
         this.#isPending = isPending(checkpointBetween(source, destination));
         return undefined;
       }
-      this.restart('a failback has changed the direction of replication');
+      const reason = 'a failback has changed the direction of replication';
+      logger.info(reason);
+      turn.abort(new SyncerError('INTERRUPTED', reason));
       return undefined;
     } catch (error) {
       logger.debug({ reason: errorText(error) }, 'could not check for a failback');

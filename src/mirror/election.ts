@@ -18,6 +18,8 @@ import { refuseReversed } from './guards/refuse-reversed.ts';
 import { Contender, type ElectionEvent, instanceNameOf } from './ha/contender.ts';
 import { type Leader, leaderKey, readLeader } from './ha/leader-key.ts';
 import type { Promoter } from './promote/promoter.ts';
+import { RehearsalPeers } from './rehearsal/peers.ts';
+import type { RehearsalTracker } from './rehearsal/tracker.ts';
 import type { ActivePeriod, HaElection, SourceDriver } from './source/driver.ts';
 import type { Source } from './source/source.ts';
 
@@ -28,6 +30,7 @@ const SEARCH_MS = 1_000;
 interface ElectionOptions {
   readonly source: Pick<Source, 'identify'>;
   readonly driver: SourceDriver;
+  readonly rehearsal: RehearsalTracker;
   readonly promoter: Pick<Promoter, 'waiting' | 'withConnectTimeout'>;
 }
 
@@ -57,7 +60,9 @@ export class Election {
 
   get clusters(): ClusterIds | undefined {
     const found = this.#found && { source: undefined, destination: this.#found.destination };
-    return this.contender?.clusters ?? found;
+    const own = this.contender?.clusters;
+    const destination = own?.destination ?? this.#options.rehearsal.current?.standbyId;
+    return own ? { ...own, destination } : found;
   }
 
   async enter(): Promise<void> {
@@ -68,10 +73,14 @@ export class Election {
     });
     this.#client = client;
     const clusterId = (await config.dataDir.clusterId()) ?? (await this.#identify(client));
-    await readCheckpointEarly(this.#context, clusterId);
-    // Check for a replication loop first, because the election writes keys to the destination.
-    if (this.#options.promoter.waiting === 'none') await refuseReversed(this.#context);
-    this.contender = await this.#createContender({ clusterId, client });
+    const { rehearsal } = this.#options;
+    if (rehearsal.current === undefined) {
+      await readCheckpointEarly(this.#context, clusterId);
+      // Check for a replication loop first, because the election writes keys to the destination.
+      if (this.#options.promoter.waiting === 'none') await refuseReversed(this.#context);
+    }
+    const fallback = new RehearsalPeers(this.#context, rehearsal, clusterId);
+    this.contender = await this.#createContender({ clusterId, client, fallback });
   }
 
   /** Stays passive until this instance is elected. */

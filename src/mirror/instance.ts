@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { untilAborted } from '../base/util/pause.ts';
 import { required } from '../base/util/required.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { emptyDataDir } from '../storage/data-dir/former-state.ts';
@@ -11,9 +12,12 @@ import { answerRollCalls } from './guards/roll-call.ts';
 import { Pause } from './pause.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 import { Promoter } from './promote/promoter.ts';
-import { replicate } from './replicate.ts';
+import { RehearsalTracker } from './rehearsal/tracker.ts';
+import { watchForUndo } from './rehearsal/undo-watch.ts';
+import { RehearsalWork } from './rehearsal-work.ts';
+import { Attempt } from './replicate.ts';
 import type { Event, Facts, Role, Transition } from './role.ts';
-import type { RoleWork } from './role-loop.ts';
+import type { Outcome, RoleWork } from './role-loop.ts';
 import type { SourceDriver, SourceSession } from './source/driver.ts';
 import type { Source } from './source/source.ts';
 
@@ -27,34 +31,57 @@ interface Activity {
 /** One process in mirror mode: the I/O for each of its roles. It makes no decision about them. */
 export class MirrorInstance implements RoleWork {
   readonly promoter: Promoter;
+  readonly rehearsal: RehearsalTracker;
+  readonly rehearsalWork: RehearsalWork;
   /** Undefined without --ha. */
   readonly election: Election | undefined;
   /** The latest one since this instance became active. */
   pipeline: Pipeline | undefined;
   /** Undefined without --check-interval. */
   checks: ScheduledCheck | undefined;
+  /** The direction's context, with a signal that `interrupt` aborts too. */
   readonly #context: ModeContext;
   readonly #direction: Direction;
   readonly #source: Source;
   readonly #driver: SourceDriver;
   readonly #pause: Pause;
+  #interruption = new AbortController();
+  #notify: (event: Event) => void = () => undefined;
   #activity: Activity | undefined;
+  /** The attempt whose result no role has taken yet. */
+  #attempt: Attempt | undefined;
   #rollCalls: AsyncDisposable | undefined;
   /** The source that an offline promotion would use. */
   #clusterId: bigint | undefined;
   #isDeposed = false;
 
   constructor(direction: Direction, source: Source, driver: SourceDriver) {
-    const { context } = direction;
+    const signal = () => AbortSignal.any([direction.context.signal, this.#interruption.signal]);
+    const context = Object.defineProperties(
+      { ...direction.context },
+      { config: { get: () => direction.context.config }, signal: { get: signal } },
+    );
     this.#context = context;
     this.#direction = direction;
     this.#source = source;
     this.#driver = driver;
-    this.promoter = new Promoter(context, { source, pipeline: () => this.pipeline });
+    const rehearsal = new RehearsalTracker(direction.context, () => this.isElected);
+    this.rehearsal = rehearsal;
+    this.promoter = new Promoter(context, {
+      source,
+      pipeline: () => this.pipeline,
+      keepRehearsal: clusterId => rehearsal.begin(clusterId),
+      onRehearsing: () => this.#notify({ kind: 'rehearsal-began' }),
+    });
+    this.rehearsalWork = new RehearsalWork(context, rehearsal, this.promoter);
     this.election = context.config.ha
-      ? new Election(context, { source, driver, promoter: this.promoter })
+      ? new Election(context, { source, driver, rehearsal, promoter: this.promoter })
       : undefined;
     this.#pause = new Pause(context, () => this.promoter.waiting !== 'none');
+  }
+
+  get isElected(): boolean {
+    return this.election?.period?.signal.aborted === false;
   }
 
   facts(): Facts {
@@ -69,11 +96,21 @@ export class MirrorInstance implements RoleWork {
       hasData: this.#clusterId !== undefined,
       isDeposed: this.#isDeposed || this.election?.period?.signal.aborted === true,
       canRejoin: config.join && this.#activity?.session.rejoin !== undefined,
+      isRehearsing: this.rehearsal.current !== undefined,
+      request: this.rehearsalWork.request(this.#attempt),
+      holdsRegistry: this.#pause.holdsRegistry,
     };
   }
 
-  async perform(role: Role, notify: (event: Event) => void): Promise<'done' | 'promoted'> {
+  async perform(role: Role, notify: (event: Event) => void): Promise<Outcome> {
     const { config, logger } = this.#context;
+    this.#notify = notify;
+    // A promotion can be taken back while its leases are settled, or after a takeover.
+    await using _undo = watchForUndo(
+      this.#context,
+      () => this.#promotedFrom,
+      () => notify({ kind: 'undone' }),
+    );
     if (role.name !== 'starting') this.#rollCalls ??= answerRollCalls(this.#context);
     switch (role.name) {
       case 'starting':
@@ -82,11 +119,17 @@ export class MirrorInstance implements RoleWork {
       case 'passive':
       case 'halted':
         await required(this.election, 'an election').win(kind => notify({ kind }));
+        // This also restores the learner record, if a test has destroyed it.
+        await this.rehearsal.refresh();
         return 'done';
       case 'connecting':
       case 'replicating':
+        return await this.#replicate();
       case 'rehearsing':
-        return await this.#replicate(notify);
+        return await this.#rehearse();
+      case 'discarding':
+        await this.rehearsalWork.discard(this.#active.signal);
+        return 'done';
       case 'rejoining':
         await this.#active.session.rejoin?.();
         return 'done';
@@ -99,15 +142,22 @@ export class MirrorInstance implements RoleWork {
         await untilAborted(this.#active.signal);
         return 'done';
       case 'paused':
-        await this.#pause.wait(role.cause);
+        await this.#pause.perform(role.step, role.cause);
         return 'done';
       case 'resetting':
         await emptyDataDir(config.dataDir);
         logger.warn('emptied the data directory to start over');
         return 'done';
+      case 'undone':
       case 'stopped':
         return 'done';
     }
+  }
+
+  interrupt(): void {
+    const reason = 'the promotion has been taken back';
+    this.#context.logger.info(reason);
+    this.#interruption.abort(new SyncerError('INTERRUPTED', reason));
   }
 
   async investigate(error: SyncerError): Promise<void> {
@@ -119,6 +169,8 @@ export class MirrorInstance implements RoleWork {
       logger.warn({ reason: errorText(cause) }, "could not read the source's cluster ID");
       return undefined;
     });
+    // The clients of a rehearsal may have changed what the standby says about the direction.
+    if (this.rehearsal.current !== undefined) return;
     if (this.promoter.waiting === 'none' && !this.promoter.isPromoteCommand)
       await this.#direction.checkAfter(error);
   }
@@ -138,6 +190,8 @@ export class MirrorInstance implements RoleWork {
   }
 
   async deactivate(): Promise<void> {
+    await this.#attempt?.stop();
+    this.#attempt = undefined;
     const activity = this.#activity;
     this.#activity = undefined;
     this.#isDeposed = false;
@@ -156,6 +210,15 @@ export class MirrorInstance implements RoleWork {
     this.#rollCalls = undefined;
   }
 
+  /** The source's cluster ID in hex, while this service's promotion is in effect. */
+  get #promotedFrom(): string | undefined {
+    const { current } = this.#context.promotions;
+    const isPromoted = current?.phase === 'promoted' && !this.promoter.isPromoteCommand;
+    return isPromoted && !this.#interruption.signal.aborted
+      ? current.status?.cluster_id
+      : undefined;
+  }
+
   get #active(): Activity {
     if (this.#activity !== undefined) return this.#activity;
     const period = this.election?.period;
@@ -165,16 +228,24 @@ export class MirrorInstance implements RoleWork {
   }
 
   async #start(): Promise<void> {
-    const { promoter } = this;
-    if (this.#direction.hasTurned) {
+    const { promoter, rehearsal } = this;
+    if (this.#direction.hasTurned || this.#interruption.signal.aborted) {
+      this.#interruption = new AbortController();
       this.#context.promotions.clear();
       this.checks = undefined;
     }
     this.#clusterId = undefined;
-    await this.#direction.resolve({
-      mayDiscardData: !promoter.isPromoteCommand,
-      wait: work => promoter.withConnectTimeout(this.#context.signal, work),
-    });
+    const resolveDirection = (): Promise<void> =>
+      this.#direction.resolve({
+        mayDiscardData: !promoter.isPromoteCommand && rehearsal.current === undefined,
+        wait: work => promoter.withConnectTimeout(this.#context.signal, work),
+      });
+    await rehearsal.load();
+    const wasRehearsing = rehearsal.current !== undefined;
+    await resolveDirection();
+    await rehearsal.refresh();
+    // It has ended while this instance was down, and a failback may have followed.
+    if (wasRehearsing && rehearsal.current === undefined) await resolveDirection();
     if ((await this.#source.canResume?.(this.#context.config)) === false)
       await this.#discardIncompatibleData();
     await this.election?.enter();
@@ -190,19 +261,48 @@ export class MirrorInstance implements RoleWork {
     logger.warn(`${text}: starting over with a full comparison of the destination`);
   }
 
-  async #replicate(notify: (event: Event) => void): Promise<'done' | 'promoted'> {
+  async #replicate(): Promise<Outcome> {
+    this.#attempt ??= await this.#startAttempt(undefined);
+    this.#attempt.release();
+    return await this.#resultOf(this.#attempt);
+  }
+
+  async #rehearse(): Promise<Outcome> {
+    const { current } = this.rehearsal;
+    if (current === undefined) return 'rehearsal-ended';
+    this.#attempt ??= await this.#startAttempt(current.checkpoint);
+    const attempt = this.#attempt;
+    return (await this.rehearsalWork.hold(attempt)) ?? (await this.#resultOf(attempt));
+  }
+
+  async #resultOf(attempt: Attempt): Promise<Outcome> {
+    try {
+      await attempt.ended;
+      return this.promoter.isOpen ? 'promoted' : 'done';
+    } catch (error) {
+      if (error instanceof SyncerError && error.details.isRehearsal === true)
+        await this.rehearsal.refresh(attempt.sourceId);
+      throw error;
+    } finally {
+      this.#attempt = undefined;
+    }
+  }
+
+  async #startAttempt(heldAt: Checkpoint | undefined): Promise<Attempt> {
     const { promoter } = this;
     const period = this.election?.period;
     this.#clusterId = period?.clusterId ?? (await this.#context.config.dataDir.clusterId());
     // It would take over the learner and the checkpoint of a service on another host.
     if (this.#clusterId === undefined && promoter.isPromoteCommand)
       throw this.#emptyDataDir('no etcd-syncer is running at --http-url');
-    await replicate(this.#context, {
+    return new Attempt(this.#context, {
       ...this.#active,
       identify: this.#source.identify,
       clusterId: this.#clusterId,
       promoter,
       period,
+      heldAt,
+      rehearsal: this.rehearsal,
       onPromotedBefore: clusterId => {
         this.#clusterId = clusterId;
       },
@@ -212,10 +312,8 @@ export class MirrorInstance implements RoleWork {
       onChecks: checks => {
         this.checks = checks;
       },
-      onWriting: () => notify({ kind: 'writing' }),
-      onRehearsing: () => notify({ kind: 'rehearsing' }),
+      onWriting: () => this.#notify({ kind: 'writing' }),
     });
-    return promoter.isOpen ? 'promoted' : 'done';
   }
 
   /** Returns `done` if the promotion was refused, or was a dry run. */

@@ -8,7 +8,7 @@ import type { Mode, ModeContext } from '../server/mode.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
-import type { FailoverStatus } from '../server/status/fields/failover-status.ts';
+import { blockedBy, type FailoverStatus } from '../server/status/fields/failover-status.ts';
 import type { Phase } from '../server/status/fields/phase.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
 import { admit } from './admission.ts';
@@ -19,8 +19,7 @@ import { heldAuthRoutes } from './ha/held-auth-routes.ts';
 import { type StepDownAnswer, stepDownRoute } from './ha/step-down-requester.ts';
 import { MirrorInstance } from './instance.ts';
 import { MemberPoller } from './member-poller.ts';
-import { RehearsalProbe } from './rehearsal/probe.ts';
-import { watchForUndo } from './rehearsal/undo-watch.ts';
+import { rehearsalRoute } from './rehearsal/peers.ts';
 import { repairRoute } from './repair-route.ts';
 import { phaseOf } from './role.ts';
 import { RoleLoop } from './role-loop.ts';
@@ -47,7 +46,6 @@ export class MirrorMode implements Mode {
   readonly #instance: MirrorInstance;
   readonly #loop: RoleLoop;
   readonly #oldSource: OldSourceMonitor;
-  readonly #rehearsal: RehearsalProbe;
   readonly #members: MemberPoller;
   readonly #failover: FailoverReadiness;
 
@@ -63,7 +61,6 @@ export class MirrorMode implements Mode {
       context.logger,
       oldSourceOfMirror(context, source.isAnswering, () => this.#isPromoted),
     );
-    this.#rehearsal = new RehearsalProbe(context, () => this.#phase === 'seating');
     this.#members = new MemberPoller(context);
     this.#failover = new FailoverReadiness(context, {
       pipeline: () => this.#instance.pipeline,
@@ -76,6 +73,7 @@ export class MirrorMode implements Mode {
     const haRoutes = [
       ...this.#driver.routes,
       ...heldAuthRoutes(context.config.dataDir),
+      rehearsalRoute(this.#instance.rehearsal, () => this.#instance.isElected),
       stepDownRoute(() => this.#stepDown()),
     ];
     const repair = repairRoute(
@@ -94,7 +92,8 @@ export class MirrorMode implements Mode {
   }
 
   get failover(): FailoverStatus {
-    return this.#failover.status;
+    const { blocker } = this.#instance.rehearsal;
+    return blocker ? blockedBy(blocker) : this.#failover.status;
   }
 
   get traffic(): Traffic {
@@ -128,8 +127,7 @@ export class MirrorMode implements Mode {
       member_lists: this.#members.lists,
       direction: this.#direction.status,
       old_source: this.#oldSource.status,
-      rehearsal: this.#rehearsal.status ?? pipeline?.rehearsal.status,
-      ...(this.#isRehearsingWithoutPipeline && { phase: 'rehearsing' }),
+      rehearsal: this.#rehearsal,
       // Once a promotion has opened the destination to clients, writes at the source are not lag.
       ...(promoter.isOpen && { lag: { entries: 0, bytes: 0, seconds: 0 } }),
     };
@@ -167,15 +165,8 @@ export class MirrorMode implements Mode {
     await using _oldSource = isService ? this.#oldSource.start() : undefined;
     await using _members = isService ? this.#members.start() : undefined;
     await using _direction = isService ? this.#direction.watch(() => this.#isPromoted) : undefined;
-    await using _rehearsal = isService ? this.#rehearsal.start() : undefined;
+    await using _rehearsal = this.#instance.rehearsal.start();
     await using _failover = isService ? this.#failover.start() : undefined;
-    const promotedFrom = (): string | undefined =>
-      isService && this.#isPromoted
-        ? this.#context.promotions.current?.status?.cluster_id
-        : undefined;
-    await using _undo = watchForUndo(this.#context, promotedFrom, () =>
-      this.#direction.restart('the promotion has been taken back'),
-    );
     await this.#loop.run();
   }
 
@@ -196,17 +187,17 @@ export class MirrorMode implements Mode {
     return pipeline?.isWriting || isElsewhere || this.#isPromoted ? undefined : name;
   }
 
-  get #phase(): Phase {
-    return phaseOf(this.#loop.role, this.#instance.pipeline?.phase);
+  get #rehearsal(): ModeStatus['rehearsal'] {
+    const { rehearsal, rehearsalWork } = this.#instance;
+    // The record precedes the role, while the standby is still being opened.
+    if (rehearsal.current === undefined || this.#loop.role.name === 'replicating')
+      return rehearsal.lastStatus;
+    const { status } = rehearsalWork;
+    return status && { ...status, undo_blocker: status.undo_blocker ?? this.#failover.undoBlocker };
   }
 
-  /** A rehearsal begins by replacing the pipeline, and the new one needs the source. */
-  get #isRehearsingWithoutPipeline(): boolean {
-    const { promotions, signal } = this.#context;
-    const hasJustBegun = promotions.current?.request.rehearsal && promotions.current.isRecorded;
-    const between: readonly Phase[] = ['draining', 'seating', 'catching-up'];
-    const isBetween = between.includes(this.#phase) && !signal.aborted;
-    return this.#rehearsal.status !== undefined || (hasJustBegun === true && isBetween);
+  get #phase(): Phase {
+    return phaseOf(this.#loop.role, this.#instance.pipeline?.phase);
   }
 
   /** A passive instance learns of a promotion from the destination. */

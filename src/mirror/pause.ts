@@ -1,5 +1,5 @@
 import { existsSync } from 'node:fs';
-import { errorText, isDiskFull, type SyncerError } from '../base/errors/errors.ts';
+import { errorText, type SyncerError } from '../base/errors/errors.ts';
 import { backoffMs } from '../base/util/backoff.ts';
 import { withTimeout } from '../base/util/pause.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
@@ -7,6 +7,7 @@ import type { ModeContext } from '../server/mode.ts';
 import { SpaceWait } from '../storage/data-dir/space-wait.ts';
 import { State } from '../storage/state/state.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
+import type { PauseStep } from './role.ts';
 
 /** Exponential back-off between attempts, similar to a supervisor's. */
 const BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
@@ -14,16 +15,13 @@ const BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
 /**
  * Keeps leased keys at the destination from expiring after an error has stopped replication. Their
  * owners still talk to the source, so only etcd-syncer renews those leases.
- *
- * After an error at the source, the process normally renews the leases and exits, so each restart by
- * a supervisor renews them again. With a ZooKeeper source, the leased keys are a service registry
- * that clients already read at the destination. It must not depend on a supervisor, so the process
- * stays up for as long as there are leased keys. It also stays up while its disk is full.
+ * role.ts chooses the steps.
  */
 export class Pause {
   readonly #context: ModeContext;
   readonly #isPromotionWaiting: () => boolean;
   readonly #space = new SpaceWait();
+  #hold: LeaseHold | undefined;
   #failures = 0;
   #resumedMs = 0;
 
@@ -32,13 +30,30 @@ export class Pause {
     this.#isPromotionWaiting = isPromotionWaiting;
   }
 
-  /**
-   * Resolves when replication should start again, and rejects with `cause` if the process should
-   * exit. The state must be closed.
-   */
-  async wait(cause: SyncerError): Promise<void> {
-    if (isDiskFull(cause)) await this.#waitForSpace(cause);
-    else if (!(await this.#waitForSource(cause))) throw cause;
+  /** See `Facts.holdsRegistry`. */
+  get holdsRegistry(): boolean {
+    return this.#context.config.source === 'zookeeper' && this.#hold?.protectsKeys === true;
+  }
+
+  /** The state must be closed. */
+  async perform(step: PauseStep, cause: SyncerError): Promise<void> {
+    const { signal } = this.#context;
+    switch (step) {
+      case 'reading leases':
+        this.#hold = await this.#readLeases();
+        return;
+      case 'renewing once':
+        return await this.#hold?.renewOnce(signal);
+      case 'waiting for space':
+        await this.#waitForSpace(cause);
+        break;
+      case 'waiting to retry':
+        await this.#keep(cause, withTimeout(signal, this.#nextDelayMs()));
+        break;
+      case 'waiting for an operator':
+        await this.#keep(cause, signal);
+    }
+    this.#hold = undefined;
     this.#resumedMs = performance.now();
   }
 
@@ -47,8 +62,7 @@ export class Pause {
     errors.report(cause);
     logger.warn('the disk is full: replication resumes once it has space');
     const ended = new AbortController();
-    const hold = await this.#readLeases();
-    const holding = hold?.keepUntil(AbortSignal.any([signal, ended.signal]));
+    const holding = this.#hold?.keepUntil(AbortSignal.any([signal, ended.signal]));
     try {
       await this.#space.wait(config.dataDir.path, signal, this.#isPromotionWaiting);
     } finally {
@@ -57,26 +71,15 @@ export class Pause {
     }
   }
 
-  async #waitForSource(cause: SyncerError): Promise<boolean> {
-    const { config, errors, logger, signal } = this.#context;
-    const hold = await this.#readLeases();
-    if (hold === undefined) return false;
-    if (config.source !== 'zookeeper' || !hold.protectsKeys) {
-      await hold.renewOnce(signal);
-      return false;
-    }
+  /**
+   * Renews the leases until the signal is aborted, or an operator requests a promotion or a resync.
+   * Rejects with `cause` if they can no longer be renewed.
+   */
+  async #keep(cause: SyncerError, until: AbortSignal): Promise<void> {
+    const { config, errors, logger } = this.#context;
     errors.report(cause);
     logger.warn('replication has stopped; staying up to renew the leases of the sessions');
-    return await this.#keep(hold, cause.code === 'SOURCE_HISTORY_DIVERGED');
-  }
-
-  /**
-   * Renews the leases until an operator requests a promotion or a resync. Also returns when it is
-   * time to try the source again, unless its history has diverged, which only an operator can
-   * resolve.
-   */
-  async #keep(hold: LeaseHold, isDiverged: boolean): Promise<boolean> {
-    const { config, signal } = this.#context;
+    const isDiverged = cause.code === 'SOURCE_HISTORY_DIVERGED';
     // `resync`, which an operator runs after a restore of the source, gives the checkpoint a new
     // `history`, or a `successor` if the cluster ID has changed.
     const history = (await config.dataDir.history.read()) ?? 0;
@@ -88,9 +91,7 @@ export class Pause {
       const isHalted = config.ha && isDiverged && checkpoint.diverged !== undefined;
       return isResynced || isHalted || this.#isPromotionWaiting();
     };
-    // Under --ha, the instance must rejoin the others even if the divergence could not be recorded.
-    const until = isDiverged && !config.ha ? signal : withTimeout(signal, this.#nextDelayMs());
-    return await hold.keepUntil(until, shouldStopWaiting);
+    if (!(await this.#hold?.keepUntil(until, shouldStopWaiting))) throw cause;
   }
 
   #nextDelayMs(): number {

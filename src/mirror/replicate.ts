@@ -1,6 +1,7 @@
 import { isSourceAccessDenied } from '../base/errors/error-codes.ts';
 import { toSyncerError } from '../base/errors/errors.ts';
-import { isPromoted } from '../checkpoint/upstream.ts';
+import { promotionOf } from '../checkpoint/opening.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { findClusterId, type IdentifySource } from '../server/find-cluster-id.ts';
@@ -10,8 +11,9 @@ import { ScheduledCheck } from './check/scheduled-check.ts';
 import { markDiverged } from './guards/mark-diverged.ts';
 import { confirmPair, readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
-import { Pipeline } from './pipeline/pipeline.ts';
+import { type Hold, Pipeline } from './pipeline/pipeline.ts';
 import type { Promoter } from './promote/promoter.ts';
+import type { RehearsalTracker } from './rehearsal/tracker.ts';
 import type { ActivePeriod, AttemptOutcome, OpenedSource, SourceSession } from './source/driver.ts';
 import { refusePromoted, validateHistory } from './writer/validate-checkpoint.ts';
 
@@ -19,6 +21,9 @@ export interface AttemptOptions {
   readonly identify: IdentifySource;
   readonly session: SourceSession;
   readonly promoter: Promoter;
+  readonly rehearsal: RehearsalTracker;
+  /** If given, the attempt only receives from this position on, until `release` is called. */
+  readonly heldAt: Checkpoint | undefined;
   /** This instance's period as the active one. Undefined without --ha. */
   readonly period: ActivePeriod<unknown> | undefined;
   /** Undefined if the source has yet to be identified. */
@@ -30,46 +35,63 @@ export interface AttemptOptions {
   readonly onPipeline: (pipeline: Pipeline) => void;
   readonly onChecks: (checks: ScheduledCheck | undefined) => void;
   readonly onWriting: () => void;
-  readonly onRehearsing: () => void;
 }
 
 /**
  * One attempt to replicate, for every kind of source: identify the source, validate the
- * destination's checkpoint, open the source, and run a pipeline. Resolves after a stop request or a
- * promotion.
+ * destination's checkpoint, open the source, and run a pipeline. It may outlast a role, so that the
+ * source stays open when a rehearsal ends.
  */
-export async function replicate(context: ModeContext, options: AttemptOptions): Promise<void> {
-  await new Attempt(context, options).run();
-}
-
-class Attempt {
+export class Attempt {
+  /** Resolves after a stop request, a promotion or the start of a rehearsal. */
+  readonly ended: Promise<void>;
+  hasEnded = false;
+  /** Undefined until the source has been identified. */
+  sourceId: bigint | undefined;
+  /** The held pipeline, once its source has started. */
+  receiver: Pipeline | undefined;
   readonly #context: ModeContext;
   readonly #options: AttemptOptions;
+  readonly #released = new AbortController();
+  readonly #stopped = new AbortController();
+  readonly #settled: Promise<void>;
   #hasWarnedOfPermission = false;
 
   constructor(context: ModeContext, options: AttemptOptions) {
-    this.#context = context;
-    this.#options = options;
+    const orStopped = (signal: AbortSignal) => AbortSignal.any([signal, this.#stopped.signal]);
+    this.#context = { ...context, signal: orStopped(context.signal) };
+    this.#options = { ...options, signal: orStopped(options.signal) };
+    this.ended = this.#run();
+    this.#settled = Promise.allSettled([this.ended]).then(() => {
+      this.hasEnded = true;
+    });
+  }
+
+  /** Lets the pipeline claim the checkpoint. */
+  release(): void {
+    this.#released.abort();
+  }
+
+  /** Ends an attempt whose result no longer matters. */
+  async stop(): Promise<void> {
+    this.#stopped.abort();
+    await this.#settled;
   }
 
   /** Every check that can refuse the start precedes the source, because opening it may add a member. */
-  async run(): Promise<void> {
+  async #run(): Promise<void> {
     const { config } = this.#context;
-    const { identify, session, promoter, period } = this.#options;
+    const { identify, session, promoter, period, heldAt } = this.#options;
     const clusterId =
       this.#options.clusterId ??
       (await this.#awaitSource(signal => findClusterId(this.#context, identify, signal)));
-    const checkpoint = await readCheckpointEarly(this.#context, clusterId);
-    if (checkpoint !== undefined) {
-      if (checkpoint.opening?.areLeasesSettled) this.#options.onPromotedBefore(clusterId);
-      // The pipeline waits for the end of a rehearsal.
-      if (isPromoted(checkpoint)) refusePromoted(checkpoint);
-      validateHistory(checkpoint, { history: (await config.dataDir.history.read()) ?? 0 });
-    }
+    this.sourceId = clusterId;
+    const checkpoint = heldAt ?? (await this.#readCheckpoint(clusterId));
     const follow = async (): Promise<void> => {
       // A waiting promotion is about to end this direction anyway, and under --ha the check ran
       // before the election.
-      if (promoter.waiting === 'none' && period === undefined) await this.#refuseReversed();
+      if (promoter.waiting === 'none' && period === undefined && heldAt === undefined)
+        await this.#refuseReversed();
       await session.follow({
         clusterId,
         checkpoint,
@@ -82,6 +104,16 @@ class Attempt {
     await followUnlessDiverged(config.dataDir, follow, reason =>
       markDiverged(this.#context, { clusterId, reason }),
     );
+  }
+
+  async #readCheckpoint(clusterId: bigint): Promise<Checkpoint | undefined> {
+    const checkpoint = await readCheckpointEarly(this.#context, clusterId);
+    if (checkpoint === undefined) return undefined;
+    if (promotionOf(checkpoint)?.areLeasesSettled) this.#options.onPromotedBefore(clusterId);
+    refusePromoted(checkpoint);
+    const history = (await this.#context.config.dataDir.history.read()) ?? 0;
+    validateHistory(checkpoint, { history });
+    return checkpoint;
   }
 
   async #replicate(source: OpenedSource, sourceId: bigint): Promise<AttemptOutcome> {
@@ -106,16 +138,24 @@ class Attempt {
   ): Promise<void> {
     const { signal: stopping } = this.#context;
     const { session, promoter, period, onPipeline, onChecks, onWriting } = this.#options;
+    const { heldAt, rehearsal } = this.#options;
+    const hold: Hold | undefined = heldAt && {
+      checkpoint: heldAt,
+      released: this.#released.signal,
+      onReceiving: () => {
+        this.receiver = pipeline;
+      },
+    };
     const pipeline: Pipeline = new Pipeline(this.#context, {
       source,
       client,
       fence: period && (() => period.leadership.fence),
       refuseReversed: this.#refuseReversed,
-      onRehearsing: this.#options.onRehearsing,
-      isFailoverWaiting: () => promoter.admitDuringRehearsal(),
+      hold,
       onCaughtUp: () => session.caughtUp?.(),
       onWriting: () => {
         void confirmPair(this.#context, sourceId, client.clusterId);
+        void rehearsal.readLast(client, sourceId, pipeline.endSignal);
         onWriting();
         promoter.onWriting(pipeline);
       },

@@ -9,10 +9,15 @@ import {
   type Transition,
 } from './role.ts';
 
+/** The events with which a role's work can end. */
+export type Outcome = 'done' | 'promoted' | 'rehearsal-ended' | 'requested';
+
 /** The I/O behind the roles. */
 export interface RoleWork {
   /** Does what a role stands for. `notify` takes the events that occur in the meantime. */
-  perform(role: Role, notify: (event: Event) => void): Promise<'done' | 'promoted'>;
+  perform(role: Role, notify: (event: Event) => void): Promise<Outcome>;
+  /** Makes `perform` end soon. */
+  interrupt(): void;
   /** Finds out what a failure means, where that takes a request. It is called before `facts`. */
   investigate(error: SyncerError): Promise<void>;
   facts(): Facts;
@@ -56,14 +61,16 @@ export class RoleLoop {
       if (!isInElection(role)) await work.leaveElection();
       if (role.name !== 'stopped') continue;
       // The server recognizes a clean stop by the signal's own reason.
-      if (role.cause !== undefined) throw thrown;
+      if (role.cause !== undefined)
+        throw event.kind === 'failed' && event.error === role.cause ? thrown : role.cause;
       return;
     }
   }
 
   readonly #dispatch = (event: Event): void => {
-    const { role, refusal, report } = nextRole(this.#role, event, this.#work.facts());
+    const { role, refusal, report, interrupts } = nextRole(this.#role, event, this.#work.facts());
     this.#role = role;
+    if (interrupts) this.#work.interrupt();
     if (report !== undefined) this.#work.report(report);
     if (refusal !== undefined)
       this.#work.refuse(refusal, event.kind === 'failed' ? event.error : undefined);

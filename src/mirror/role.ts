@@ -1,17 +1,26 @@
 import { needsNewLearner } from '../base/errors/codes/learner.ts';
-import { ERROR_CODES, type ErrorCode, isAboutSource } from '../base/errors/error-codes.ts';
-import { isDiskFull, type SyncerError } from '../base/errors/errors.ts';
+import {
+  ERROR_CODES,
+  type ErrorCode,
+  isAboutSource,
+  isFatalSourceError,
+} from '../base/errors/error-codes.ts';
+import { isDiskFull, SyncerError } from '../base/errors/errors.ts';
 import type { Phase } from '../server/status/fields/phase.ts';
 
 /*
  * Decides what a process in mirror mode does next. Pure: role-loop.ts carries it out.
  *
- *   starting ─┬──────────────────┬─ connecting ── replicating ── promoted
- *             └─ passive, halted ┘    │     └──── promoting ──────┘
- *                            rejoining, rehearsing
+ *                               rejoining   promoting ────────────┐
+ *                                     │     │                     │
+ *   starting ─┬──────────────────┬─ connecting ── replicating ── promoted ── undone
+ *             └─ passive, halted ┤    │     │          │
+ *                                │    │  discarding    │
+ *                                │    │     │          │
+ *                                └─ rehearsing ────────┘
  *
- * `paused` and `resetting` follow a failure, and lead back to `starting`. So do a failback, and
- * taking back a promotion.
+ * `paused` and `resetting` follow a failure, and lead back to `starting`. So do `undone` and a
+ * failback.
  */
 
 export type Role =
@@ -19,7 +28,7 @@ export type Role =
   | { readonly name: 'starting' }
   /** Follows the active instance, or tries to become it. */
   | { readonly name: 'passive' }
-  /** Like `passive`, but no instance may become active until an operator resolves a divergence. */
+  /** Like `passive`, but none can be elected: the history has diverged, or a test has disabled the standby. */
   | { readonly name: 'halted' }
   /** Opens the source, and claims the checkpoint. */
   | { readonly name: 'connecting' }
@@ -27,17 +36,28 @@ export type Role =
   | { readonly name: 'replicating' }
   /** Receives from the source, but leaves the destination to its clients until the rehearsal ends. */
   | { readonly name: 'rehearsing' }
+  /** Ends a rehearsal for the failover that is waiting. The source stays open. */
+  | { readonly name: 'discarding' }
   /** Replaces a learner that cannot be resumed. */
   | { readonly name: 'rejoining'; readonly cause: SyncerError }
   /** Promotes from the data directory, without the source. */
   | { readonly name: 'promoting'; readonly cause: SyncerError }
   /** Waits for a failback. */
   | { readonly name: 'promoted' }
+  /** Abandons what is left of a promotion that `promote --undo` has taken back. */
+  | { readonly name: 'undone' }
   /** Renews the destination's leases, and waits for the cause to pass if that is worthwhile. */
-  | { readonly name: 'paused'; readonly cause: SyncerError }
+  | { readonly name: 'paused'; readonly cause: SyncerError; readonly step: PauseStep }
   /** Empties a data directory that `resync` has superseded. */
   | { readonly name: 'resetting'; readonly cause: SyncerError }
   | { readonly name: 'stopped'; readonly cause?: SyncerError };
+
+export type PauseStep =
+  | 'reading leases'
+  | 'waiting for space'
+  | 'waiting to retry'
+  | 'waiting for an operator'
+  | 'renewing once';
 
 export type Event =
   /** The role's work has ended without an error. */
@@ -45,8 +65,20 @@ export type Event =
   | { readonly kind: 'failed'; readonly error: SyncerError }
   /** A promotion has ended, and clients may use the destination. */
   | { readonly kind: 'promoted' }
+  /** The standby shows that the rehearsal is over. */
+  | { readonly kind: 'rehearsal-ended' }
+  /** A promotion is waiting during a rehearsal. */
+  | { readonly kind: 'requested' }
   /** These occur while the role's work continues. */
-  | { readonly kind: 'writing' | 'rehearsing' | 'other-active' | 'halted' | 'resumed' };
+  | {
+      readonly kind:
+        | 'writing'
+        | 'rehearsal-began'
+        | 'undone'
+        | 'other-active'
+        | 'halted'
+        | 'resumed';
+    };
 
 export interface Facts {
   readonly isHa: boolean;
@@ -63,6 +95,12 @@ export interface Facts {
   /** True if another instance has taken over, or this one has stepped down. */
   readonly isDeposed: boolean;
   readonly canRejoin: boolean;
+  /** True from the start of a rehearsal until the standby shows its end, even if that cannot be read. */
+  readonly isRehearsing: boolean;
+  /** What the waiting promotion is to a rehearsal, or why a rehearsal refuses it. */
+  readonly request: 'failover' | 'dry run' | SyncerError | undefined;
+  /** True if a pause has found leased keys of a ZooKeeper source. */
+  readonly holdsRegistry: boolean;
 }
 
 export interface Transition {
@@ -71,18 +109,23 @@ export interface Transition {
   readonly refusal?: 'passive' | 'no data' | SyncerError;
   /** An error to report, since the process does not exit with it. */
   readonly report?: SyncerError;
+  /** True if the work in progress must be cancelled. */
+  readonly interrupts?: true;
 }
 
 const STARTING: Role = { name: 'starting' };
 const PASSIVE: Role = { name: 'passive' };
 const CONNECTING: Role = { name: 'connecting' };
+const REHEARSING: Role = { name: 'rehearsing' };
 
 export function nextRole(role: Role, event: Event, facts: Facts): Transition {
   switch (event.kind) {
     case 'writing':
-      return { role: isAttempt(role) ? { name: 'replicating' } : role };
-    case 'rehearsing':
-      return { role: role.name === 'connecting' ? { name: 'rehearsing' } : role };
+      return { role: role.name === 'connecting' ? { name: 'replicating' } : role };
+    case 'rehearsal-began':
+      return { role: role.name === 'replicating' ? REHEARSING : role };
+    case 'undone':
+      return { role: { name: 'undone' }, interrupts: true };
     case 'halted':
       return { role: role.name === 'passive' ? { name: 'halted' } : role };
     case 'resumed':
@@ -95,16 +138,69 @@ export function nextRole(role: Role, event: Event, facts: Facts): Transition {
         : afterFailure(role, event.error, facts);
     default:
       if (facts.isStopping) return { role: { name: 'stopped' } };
-      if (facts.hasTurned) return { role: STARTING };
+      if (facts.hasTurned || role.name === 'undone') return { role: STARTING };
       if (facts.isDeposed) return { role: PASSIVE, ...refusalWhilePassive(facts) };
+      if (event.kind === 'requested') return afterRequest(facts);
       return { role: event.kind === 'promoted' ? { name: 'promoted' } : afterWork(role, facts) };
   }
 }
 
-function afterWork({ name }: Role, { isHa }: Facts): Role {
-  if (name === 'starting') return isHa ? PASSIVE : CONNECTING;
-  if (name === 'paused' || name === 'resetting') return STARTING;
-  return CONNECTING;
+function afterWork(role: Role, facts: Facts): Role {
+  if (role.name === 'paused') return afterPauseStep(role, facts);
+  if (role.name === 'resetting') return STARTING;
+  return role.name === 'starting' && facts.isHa ? PASSIVE : receiving(facts);
+}
+
+/** The role in which an active instance opens the source. */
+function receiving({ isRehearsing }: Facts): Role {
+  return isRehearsing ? REHEARSING : CONNECTING;
+}
+
+/** Only a failover ends a rehearsal. */
+function afterRequest(facts: Facts): Transition {
+  const { request } = facts;
+  if (request instanceof SyncerError) return refuseAndRehearse(request, facts);
+  return { role: request === 'failover' ? { name: 'discarding' } : REHEARSING };
+}
+
+function refuseAndRehearse(cause: SyncerError, facts: Facts): Transition {
+  return {
+    role: facts.isPromoteCommand ? { name: 'stopped', cause } : receiving(facts),
+    refusal: cause,
+  };
+}
+
+/**
+ * After an error at the source, the process normally renews the leases and exits, so each restart by
+ * a supervisor renews them again. A service registry that clients already read at the destination
+ * must not depend on a supervisor.
+ */
+function afterPauseStep(role: Extract<Role, { name: 'paused' }>, facts: Facts): Role {
+  const { cause, step } = role;
+  if (step === 'renewing once') return { name: 'stopped', cause };
+  if (step !== 'reading leases') return STARTING;
+  if (isDiskFull(cause)) return { ...role, step: 'waiting for space' };
+  if (!facts.holdsRegistry) return { ...role, step: 'renewing once' };
+  // Under --ha, the instance must rejoin the others even if the divergence could not be recorded.
+  const needsOperator = cause.code === 'SOURCE_HISTORY_DIVERGED' && !facts.isHa;
+  return { ...role, step: needsOperator ? 'waiting for an operator' : 'waiting to retry' };
+}
+
+/** Returns undefined if a rehearsal makes no difference to this failure. */
+function afterRehearsalFailure(
+  role: Role,
+  cause: SyncerError,
+  facts: Facts,
+): Transition | undefined {
+  const { request } = facts;
+  if (role.name === 'discarding') return { ...refuseAndRehearse(cause, facts), report: cause };
+  if (role.name === 'rehearsing')
+    return request === undefined || request === 'dry run' ? undefined : afterRequest(facts);
+  if (!isAttempt(role)) return undefined;
+  // The checkpoint has revealed a rehearsal that this instance did not know of.
+  if (cause.details.isRehearsal === true) return { role: receiving(facts) };
+  const isAtStandby = facts.isRehearsing && cause.code.startsWith('DEST_');
+  return isAtStandby ? { role: REHEARSING, report: cause } : undefined;
 }
 
 /** A failure that the process would have repaired must not become its exit error. */
@@ -116,11 +212,15 @@ function stopAfter(error: SyncerError, { canRejoin }: Facts): Transition {
 }
 
 function afterFailure(role: Role, cause: SyncerError, facts: Facts): Transition {
-  const { isPromoteCommand, promotion, hasData } = facts;
-  if (facts.hasTurned) return { role: STARTING };
+  if (facts.hasTurned || role.name === 'undone') return { role: STARTING };
   if (facts.isDeposed) return { role: PASSIVE, report: cause, ...refusalWhilePassive(facts) };
+  return afterRehearsalFailure(role, cause, facts) ?? recover(role, cause, facts);
+}
+
+function recover(role: Role, cause: SyncerError, facts: Facts): Transition {
+  const { isPromoteCommand, promotion, hasData } = facts;
   if (isAttempt(role) || role.name === 'starting') {
-    const again = isAttempt(role) ? CONNECTING : STARTING;
+    const again = isAttempt(role) ? receiving(facts) : STARTING;
     // A promotion has interrupted the attempt, and was then refused or cancelled.
     const wasInterrupted = ERROR_CODES[cause.code].about === 'promotion' && promotion === 'none';
     if (wasInterrupted && !isPromoteCommand) return { role: again };
@@ -147,13 +247,13 @@ function promotesOffline(code: ErrorCode, { promotion, afterPromote }: Facts): b
 
 function outOfService(cause: SyncerError, { promotion }: Facts): Transition {
   const { code } = cause;
+  const paused: Role = { name: 'paused', cause, step: 'reading leases' };
   if (code === 'HISTORY_SUPERSEDED') return { role: { name: 'resetting', cause }, report: cause };
   // A waiting promotion ends a pause at once, so it would meet the same error again and again.
-  if (isDiskFull(cause))
-    return { role: { name: 'paused', cause }, ...(promotion !== 'none' && { refusal: cause }) };
+  if (isDiskFull(cause)) return { role: paused, ...(promotion !== 'none' && { refusal: cause }) };
   // SEAT_LEFT means that an operator has ended replication with `leave`.
   const mayResume = isAboutSource(code) && code !== 'SEAT_LEFT';
-  return { role: { name: mayResume ? 'paused' : 'stopped', cause } };
+  return { role: mayResume ? paused : { name: 'stopped', cause } };
 }
 
 /** The request would otherwise wait, and run at the next takeover. The command ends by itself. */
@@ -161,14 +261,11 @@ function refusalWhilePassive({ promotion, isPromoteCommand }: Facts): Pick<Trans
   return promotion === 'none' || isPromoteCommand ? {} : { refusal: 'passive' };
 }
 
-/** False for an error that etcd-syncer repairs by joining the source as a new learner. */
-export function isFatalSourceError(code: ErrorCode): boolean {
-  return isAboutSource(code) && ERROR_CODES[code].effect !== 'reported';
-}
-
 /** True if the role may write to the destination, and under --ha holds the leadership. */
 export function isActive(role: Role): boolean {
-  return isAttempt(role) || ['rejoining', 'promoting', 'promoted'].includes(role.name);
+  return (
+    isAttempt(role) || ['discarding', 'rejoining', 'promoting', 'promoted'].includes(role.name)
+  );
 }
 
 export function isInElection(role: Role): boolean {
@@ -181,6 +278,7 @@ export function isInElection(role: Role): boolean {
  * @param pipeline the phase of the latest pipeline, if this instance has had one since it became active
  */
 export function phaseOf(role: Role, pipeline: Phase | undefined): Phase {
+  if (role.name === 'rehearsing' || role.name === 'discarding') return 'rehearsing';
   if (isActive(role)) return pipeline ?? 'seating';
   if (isInElection(role)) return 'standby';
   return role.name === 'paused' || role.name === 'stopped' ? 'stopped' : 'starting';

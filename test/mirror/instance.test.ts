@@ -10,7 +10,7 @@ import { loadConfig } from '../../src/config/load.ts';
 import type { Direction } from '../../src/mirror/direction.ts';
 import { MirrorInstance } from '../../src/mirror/instance.ts';
 import { MirrorMode } from '../../src/mirror/mirror-mode.ts';
-import { replicate } from '../../src/mirror/replicate.ts';
+import { Attempt } from '../../src/mirror/replicate.ts';
 import type { SourceDriver } from '../../src/mirror/source/driver.ts';
 import type { Source } from '../../src/mirror/source/source.ts';
 import type { ModeContext } from '../../src/server/mode.ts';
@@ -18,7 +18,7 @@ import { FINISH_REQUEST, PromotionQueue } from '../../src/server/promotion/queue
 
 // Both would connect to a cluster.
 vi.mock('../../src/mirror/guards/roll-call.ts', () => ({ answerRollCalls: () => undefined }));
-vi.mock('../../src/mirror/replicate.ts', () => ({ replicate: vi.fn() }));
+vi.mock('../../src/mirror/replicate.ts', () => ({ Attempt: vi.fn() }));
 
 const REQUEST = { ...FINISH_REQUEST, acceptLoss: true };
 const SILENT = new SyncerError('PROMOTE_SOURCE_SILENT', 'silent');
@@ -80,7 +80,7 @@ test('a standalone `promote` requires data before it uses a learner, which may b
     code: 'DATA_DIR',
     message: expect.stringContaining('--http-url'),
   });
-  expect(replicate).not.toHaveBeenCalled();
+  expect(Attempt).not.toHaveBeenCalled();
 });
 
 test('a standalone `promote` does not ask to be left running', async () => {

@@ -12,6 +12,9 @@ export const FACTS: Facts = {
   hasData: true,
   isDeposed: false,
   canRejoin: false,
+  isRehearsing: false,
+  request: undefined,
+  holdsRegistry: false,
 };
 
 const ENOSPC = Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import type { ErrorCode } from '../../src/base/errors/error-codes.ts';
 import { SyncerError } from '../../src/base/errors/errors.ts';
 import type { Event, Facts } from '../../src/mirror/role.ts';
-import { RoleLoop } from '../../src/mirror/role-loop.ts';
+import { type Outcome, RoleLoop } from '../../src/mirror/role-loop.ts';
 import { FACTS } from './role-facts.ts';
 
 /** What happens during one role. */
@@ -12,7 +12,7 @@ interface Step {
   readonly fails?: ErrorCode;
   /** The facts that only the investigation of the failure reveals. */
   readonly finds?: Partial<Facts>;
-  readonly result?: 'promoted';
+  readonly result?: Outcome;
 }
 
 /** Returns one line for each role, with the calls that followed. The process stops after the last step. */
@@ -35,6 +35,7 @@ async function trace(steps: readonly Step[]): Promise<string[]> {
       await Promise.resolve();
       facts = { ...facts, ...step.finds };
     },
+    interrupt: () => note('interrupt'),
     facts: () => facts,
     refuse: (reason, cause) => {
       facts = { ...facts, promotion: 'none' };
@@ -107,6 +108,40 @@ test.each<[string, Step[], string[]]>([
     [{}, { facts: { isStopping: true, canRejoin: true }, fails: 'LOG_LOST' }],
     ['starting', `connecting, report LOG_LOST, ${END}`],
   ],
+  [
+    'a rehearsal keeps the session from its start to its undo',
+    [
+      {},
+      { facts: { isRehearsing: true } },
+      { facts: { isRehearsing: false }, result: 'rehearsal-ended' },
+    ],
+    ['starting', 'connecting', 'rehearsing', `connecting, ${END}`],
+  ],
+  [
+    'a failover discards the rehearsal before it promotes without the source',
+    [
+      { facts: { isRehearsing: true } },
+      { facts: { promotion: 'overdue', request: 'failover' }, fails: 'PROMOTE_SOURCE_SILENT' },
+      { facts: { isRehearsing: false } },
+      { fails: 'PROMOTE_SOURCE_SILENT' },
+    ],
+    ['starting', 'rehearsing', 'discarding', 'connecting', `promoting, ${END}`],
+  ],
+  [
+    'an undo interrupts the promotion, and starts again',
+    [{}, { result: 'promoted' }, { event: { kind: 'undone' }, fails: 'INTERRUPTED' }],
+    ['starting', 'connecting', `promoted, interrupt, now undone, ${END}`, `starting, ${END}`],
+  ],
+  [
+    'a pause without a registry renews the leases once, and exits with its cause',
+    [{}, { fails: 'SOURCE_UNAUTHORISED' }, {}, {}],
+    [
+      'starting',
+      `connecting, ${END}`,
+      `paused, ${END}`,
+      `paused, ${END}, exit SOURCE_UNAUTHORISED`,
+    ],
+  ],
 ])('%s', async (_, steps, expected) => {
   expect(await trace(steps)).toEqual(expected);
 });
@@ -117,6 +152,7 @@ test("a stop rejects with the signal's own reason", async () => {
     perform: () => Promise.reject('SIGTERM'),
     facts: () => ({ ...FACTS, isStopping: true }),
     investigate: nothing,
+    interrupt: nothing,
     refuse: nothing,
     report: nothing,
     deactivate: nothing,

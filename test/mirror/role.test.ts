@@ -119,7 +119,7 @@ describe('nextRole', () => {
     (promotion, refusal) => {
       const event = { kind: 'failed', error: DISK_FULL } as const;
       expect(nextRole(roleOf('replicating'), event, { ...FACTS, promotion })).toEqual({
-        role: { name: 'paused', cause: DISK_FULL },
+        role: { name: 'paused', cause: DISK_FULL, step: 'reading leases' },
         refusal,
       });
     },
@@ -184,16 +184,59 @@ describe('during a rehearsal', () => {
     expect(outcome(rehearsing, request)).toBe(expected);
   });
 
-  test('the instance stays active, and replicates once it can write', () => {
-    expect(nextRole({ name: 'connecting' }, { kind: 'rehearsing' }, FACTS).role).toEqual(
+  const facts = { ...FACTS, isRehearsing: true };
+  const error = new SyncerError('DEST_UNAUTHORISED', '');
+
+  test('it begins with an event, and has its own phase whatever the pipeline does', () => {
+    const { role } = nextRole({ name: 'replicating' }, { kind: 'rehearsal-began' }, facts);
+    expect([role, isActive(role), phaseOf(role, 'draining')]).toEqual([
       rehearsing,
+      true,
+      'rehearsing',
+    ]);
+  });
+
+  test.each<Name>(['starting', 'passive', 'rejoining', 'promoting'])(
+    '%s leads back to it',
+    name => {
+      expect(nextRole(roleOf(name), { kind: 'done' }, facts).role).toEqual(rehearsing);
+    },
+  );
+
+  test('it continues after a refused request, and after a discard that has failed', () => {
+    const refused = { role: rehearsing, refusal: error };
+    expect(nextRole(rehearsing, { kind: 'requested' }, { ...facts, request: error })).toEqual(
+      refused,
     );
-    expect(isActive(rehearsing)).toBe(true);
-    expect(nextRole(rehearsing, { kind: 'writing' }, FACTS).role.name).toBe('replicating');
+    expect(nextRole({ name: 'discarding' }, { kind: 'failed', error }, facts)).toMatchObject(
+      refused,
+    );
   });
 
   test('a request for one never waits for the source, as a failover does', () => {
     const request = { acceptLoss: true, rehearsal: true };
     expect(outcome({ name: 'connecting' }, request)).toBe('PROMOTE_INCONSISTENT');
+  });
+});
+
+test.each<[SyncerError, Partial<Facts>, string]>([
+  [DISK_FULL, {}, 'waiting for space'],
+  [new SyncerError('SOURCE_UNAUTHORISED', ''), {}, 'renewing once'],
+  [new SyncerError('SOURCE_UNAUTHORISED', ''), { holdsRegistry: true }, 'waiting to retry'],
+  [
+    new SyncerError('SOURCE_HISTORY_DIVERGED', ''),
+    { holdsRegistry: true },
+    'waiting for an operator',
+  ],
+  [
+    new SyncerError('SOURCE_HISTORY_DIVERGED', ''),
+    { holdsRegistry: true, isHa: true },
+    'waiting to retry',
+  ],
+])('pause %#', (cause, facts, step) => {
+  const paused: Role = { name: 'paused', cause, step: 'reading leases' };
+  expect(nextRole(paused, { kind: 'done' }, { ...FACTS, ...facts }).role).toEqual({
+    ...paused,
+    step,
   });
 });

@@ -79,3 +79,8 @@ function about<Codes extends ErrorSection>(
   ]);
   return Object.fromEntries(described) as Record<keyof Codes, ErrorDescription>;
 }
+
+/** False for an error that etcd-syncer repairs by joining the source as a new learner. */
+export function isFatalSourceError(code: ErrorCode): boolean {
+  return isAboutSource(code) && ERROR_CODES[code].effect !== 'reported';
+}

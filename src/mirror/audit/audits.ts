@@ -8,9 +8,9 @@ import type { Phase } from '../../server/status/fields/phase.ts';
 import type { Status } from '../../server/status/status.ts';
 import { evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
-import type { Destination } from '../pipeline/destination.ts';
 import type { SourceStream } from '../source/stream.ts';
-import { KeyAudit } from './key-audit.ts';
+import type { DestinationWriter } from '../writer/writer.ts';
+import { KeyAudit, type KeyAuditOptions } from './key-audit.ts';
 import { KeySurvey } from './key-survey.ts';
 import { STRAY_PUT } from './stray-puts.ts';
 
@@ -20,7 +20,9 @@ const NOT_READY_MS = 50;
 
 interface AuditedPipeline {
   readonly storage: LocalState;
-  readonly destination: Destination;
+  readonly destination: Pick<KeyAuditOptions, 'client' | 'filter'> & {
+    readonly writer: DestinationWriter;
+  };
   readonly source: Pick<SourceStream, 'identity'>;
   readonly phase: Phase;
   readonly isReady: boolean;

@@ -18,6 +18,7 @@ import {
   type TakeoverBlocker,
 } from '../../server/status/fields/ha-status.ts';
 import { refusePromoted, validateHistory } from '../writer/validate-checkpoint.ts';
+import type { ElectionFallback } from './election-fallback.ts';
 import type { Follower } from './follower.ts';
 import {
   campaign,
@@ -28,7 +29,7 @@ import {
   learnerRecordKey,
   readLeader,
 } from './leader-key.ts';
-import { fencedBy, Leadership } from './leadership.ts';
+import { fencedBy, Leadership, type LeadershipOptions } from './leadership.ts';
 import { SharedOutage } from './shared-outage.ts';
 import { type ContactTimes, hasLostSource, StepDownGrace } from './source-contact.ts';
 import { type StepDownAnswer, StepDownRequester } from './step-down-requester.ts';
@@ -105,6 +106,7 @@ export interface ContenderOptions<Data> extends PassiveRole<Data> {
   readonly instanceId: string;
   /** A destination client with short deadlines. */
   readonly client: EtcdClient;
+  readonly fallback?: ElectionFallback;
   readonly logger: Logger;
   readonly errors: ErrorLog;
   readonly signal: AbortSignal;
@@ -180,6 +182,8 @@ export class Contender<Data> {
   #period: PeriodState | undefined;
   #hasSteppedDown = false;
   #isPromoted = false;
+  /** True if no instance is active, and a rehearsing standby allows no election. */
+  #isStranded = false;
   /** Set while no instance may lead, until an operator has resolved this error. */
   #haltReason: SyncerError | undefined;
   /** Why the latest poll of the leader key failed. */
@@ -349,7 +353,7 @@ export class Contender<Data> {
       // A failed follower is fatal, unless a promotion is waiting: that does not need the source.
       if (follower.failure !== undefined && !isPromotionWaiting()) throw follower.failure;
       try {
-        const leader = await this.#findLeader();
+        const leader = await this.#findActive();
         outage.polled(leader !== undefined, performance.now());
         // Validate the checkpoint whenever the leader changes. After a `resync` (which accepts a
         // source restored from a backup), the new leader follows a different history of the source,
@@ -375,10 +379,16 @@ export class Contender<Data> {
         } else {
           vacantSinceMs = undefined;
           this.#followLeader(leader, follower);
-          this.#notify('other-active');
         }
       } catch (error) {
         const failure = toSyncerError(error);
+        if (await this.#options.fallback?.excuses(failure)) {
+          this.#pollFailure = failure;
+          const leadership = await this.#withoutElection(follower, options);
+          if (leadership !== undefined) return leadership;
+          await pause(failure.code === 'DEST_UNAUTHORISED' ? HALTED_POLL_MS : POLL_MS, signal);
+          continue;
+        }
         if (PERMANENT.has(failure.code)) throw failure;
         if (failure.code === 'SOURCE_HISTORY_DIVERGED') this.#halt(failure, follower);
         else errors.record(failure);
@@ -391,6 +401,29 @@ export class Contender<Data> {
       signal.throwIfAborted();
       await pause(this.#haltReason === undefined ? POLL_MS : HALTED_POLL_MS, signal);
     }
+  }
+
+  /**
+   * A test has disabled the standby, which must not stop the pair from receiving. The instance that
+   * was elected last stays active. If it is gone, another may act only for a failover, which frees a
+   * full standby.
+   */
+  async #withoutElection(
+    follower: Follower<Data>,
+    options: LeadershipOptions,
+  ): Promise<Leadership | undefined> {
+    const { fallback, isPromotionWaiting } = this.#options;
+    const [last, active] = [fallback?.lastElected, await fallback?.findActive(false)];
+    this.#recordLeader(active);
+    if (active !== undefined) {
+      this.#followLeader(active, follower);
+      return undefined;
+    }
+    if (isPromotionWaiting() || (last !== undefined && isSameInstance(last, this.self)))
+      return Leadership.lapsed(options, last ?? this.self);
+    this.#isStranded = true;
+    this.#notify('halted');
+    return undefined;
   }
 
   /**
@@ -430,8 +463,8 @@ export class Contender<Data> {
    * instances would open the destination to clients at two different times.
    */
   async #validateCheckpoint(follower: Follower<Data>): Promise<Checkpoint | undefined> {
-    const { client, finishesPromotion, isPromotionWaiting } = this.#options;
-    const { checkpoint } = await readCheckpoint(client, this.#checkpointKey);
+    const { finishesPromotion, isPromotionWaiting } = this.#options;
+    const checkpoint = await this.#readCheckpoint();
     this.#isPromoted = isPromoted(checkpoint);
     if (checkpoint === undefined) return undefined;
     if (this.#isPromoted && !finishesPromotion()) refusePromoted(checkpoint);
@@ -441,6 +474,22 @@ export class Contender<Data> {
     this.#haltEnded?.abort();
     if (checkpoint.seeding === undefined) await follower.dropFormerHistory();
     return checkpoint;
+  }
+
+  #readCheckpoint(): Promise<Checkpoint | undefined> {
+    const { client, fallback } = this.#options;
+    const read = async () => (await readCheckpoint(client, this.#checkpointKey)).checkpoint;
+    return fallback?.checkpointOr(read) ?? read();
+  }
+
+  /** A test that deletes the leader key or revokes its lease must not cause a takeover. */
+  async #findActive(): Promise<Leader | undefined> {
+    const { fallback } = this.#options;
+    const leader = await this.#findLeader();
+    if (leader !== undefined) fallback?.noteLeader(leader);
+    // The rehearsal may have begun since the checkpoint was last read.
+    else if (fallback && this.#leader !== undefined) await this.#readCheckpoint();
+    return leader ?? (await fallback?.findActive(true));
   }
 
   /** Returns the current leader, if there is one. */
@@ -471,6 +520,9 @@ export class Contender<Data> {
     follower.follow(url, { source: this.#options.clusterId, destination });
     this.#hasSteppedDown = false;
     this.#stepDownRequester.consider(follower.suspectsActive ? url : undefined);
+    if (this.#isStranded) this.#notify('resumed');
+    this.#isStranded = false;
+    this.#notify('other-active');
   }
 }
 

@@ -71,7 +71,7 @@ export function learnerRecordKey(checkpointPrefix: ByteString, clusterId: bigint
  * Returns the key that names the last leader. It has no lease, so a reconnecting instance can see
  * that another one led in the meantime.
  */
-function lastLeaderKey(leaderKey: ByteString): ByteString {
+export function lastLeaderKey(leaderKey: ByteString): ByteString {
   return (leaderKey + utf8ToByteString('/last')) as ByteString;
 }
 
@@ -146,8 +146,12 @@ function encodeInstance({ id, name, url }: InstanceIdentity): Uint8Array {
 
 const INSTANCE = z.object({ id: z.string(), name: z.string(), url: z.string() });
 
+export function tryDecodeInstance(bytes: Uint8Array): InstanceIdentity | undefined {
+  return decodeJson(INSTANCE, bytes);
+}
+
 function decodeInstance(bytes: Uint8Array): InstanceIdentity {
-  const instance = decodeJson(INSTANCE, bytes);
+  const instance = tryDecodeInstance(bytes);
   if (instance !== undefined) return instance;
   throw new SyncerError('DEST_CHECKPOINT_FORMAT', 'the leader key does not identify an instance');
 }

@@ -55,6 +55,8 @@ export class Leadership implements WriteGate {
   #lease: LeaderLease;
   /** When the leadership lapses, by performance.now(). */
   #deadlineMs: number;
+  /** See `lapsed`. */
+  #predecessor: InstanceIdentity | undefined;
   #successor: InstanceIdentity | undefined;
   #stream: KeepAliveStream | undefined;
   #endpoint = '';
@@ -71,6 +73,17 @@ export class Leadership implements WriteGate {
     this.#options = options;
     this.#lease = lease;
     this.#deadlineMs = deadlineOf(lease);
+  }
+
+  /**
+   * Returns a leadership for a destination that allows no election now. It permits no write until it
+   * has won one, and is lost if any other instance has led since `predecessor`.
+   */
+  static lapsed(options: LeadershipOptions, predecessor: InstanceIdentity): Leadership {
+    const none = { leaseId: 0n, createRevision: -1, grantedAtMs: Number.NEGATIVE_INFINITY };
+    const leadership = new Leadership(options, { ...none, ttlSeconds: options.ttlSeconds });
+    leadership.#predecessor = predecessor;
+    return leadership;
   }
 
   /**
@@ -250,7 +263,8 @@ export class Leadership implements WriteGate {
     const { client, key, instance, ttlSeconds, logger } = this.#options;
     if (this.#isStopped) return;
     const last = await readLastLeader(client, key);
-    if (last !== undefined && !isSameInstance(last, instance)) {
+    const expected = [instance, this.#predecessor ?? instance];
+    if (last !== undefined && !expected.some(each => isSameInstance(last, each))) {
       this.#lostTo(last);
       return;
     }
@@ -258,6 +272,7 @@ export class Leadership implements WriteGate {
     // Another instance won the race. The next renewal will find it.
     if (lease === undefined) return;
     this.#closeStream();
+    this.#predecessor = undefined;
     this.#lease = lease;
     this.#deadlineMs = deadlineOf(lease);
     logger.warn(

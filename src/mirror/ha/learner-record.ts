@@ -172,3 +172,11 @@ export function decodeLearnerRecord(bytes: Uint8Array, destination: bigint): Lea
     ...(fields.promoted === undefined ? {} : { promoted: fields.promoted }),
   };
 }
+
+/** Returns undefined if the record is malformed. */
+export function tryDecodeLearnerRecord(
+  bytes: Uint8Array,
+  destination: bigint,
+): LearnerRecord | undefined {
+  return decodeJson(STORED, bytes) && decodeLearnerRecord(bytes, destination);
+}

@@ -45,7 +45,7 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
     this.#connect = connect;
   }
 
-  passive({ clusterId, client }: HaElection): PassiveRole<BufferedSource> {
+  passive({ clusterId, client, fallback }: HaElection): PassiveRole<BufferedSource> {
     const { config, logger, errors } = this.#context;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
     let follower: SourceFollower | undefined;
@@ -53,7 +53,14 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
       heartbeatIntervalMs: HEARTBEAT_MS,
       openFollower: async () => {
         const source = await this.#open(clusterId);
-        follower = new SourceFollower({ source, client, checkpointKey: key, logger, errors });
+        follower = new SourceFollower({
+          source,
+          client,
+          fallback,
+          checkpointKey: key,
+          logger,
+          errors,
+        });
         return follower;
       },
       close: source => source.close(),

@@ -9,6 +9,7 @@ import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { PassiveStatus } from '../../server/status/fields/ha-status.ts';
 import { MAX_REPLAY_BYTES, type State } from '../../storage/state/state.ts';
+import type { ElectionFallback } from '../ha/election-fallback.ts';
 import type { Follower } from '../ha/follower.ts';
 import { replayEntry } from '../pipeline/replay-entry.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
@@ -38,6 +39,7 @@ export interface SourceFollowerOptions {
   /** A destination client, used only for reads. */
   readonly client: EtcdClient;
   readonly checkpointKey: ByteString;
+  readonly fallback?: ElectionFallback | undefined;
   readonly logger: Logger;
   readonly errors: ErrorLog;
 }
@@ -169,8 +171,9 @@ export class SourceFollower implements Follower<BufferedSource> {
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    const { client, checkpointKey, source } = this.#options;
-    const { checkpoint } = await readCheckpoint(client, checkpointKey);
+    const { client, checkpointKey, fallback, source } = this.#options;
+    const read = async () => (await readCheckpoint(client, checkpointKey)).checkpoint;
+    const checkpoint = await (fallback?.checkpointOr(read) ?? read());
     // Wait for the first active instance to write a checkpoint. Until then, it may end up with a
     // different source from the one seen here.
     if (checkpoint === undefined || source.hasFailed) return;

@@ -2,7 +2,7 @@ import { isAboutSource } from '../../base/errors/error-codes.ts';
 import { isAbort, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { countEntriesBetween } from '../../base/model/position.ts';
-import { repeat } from '../../base/util/pause.ts';
+import { repeat, untilAborted } from '../../base/util/pause.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -19,7 +19,6 @@ import { requireWritable } from '../guards/destination-health.ts';
 import { holdLeases } from '../guards/lease-hold.ts';
 import { logLowRevision } from '../guards/revisions.ts';
 import { UpstreamWatch } from '../guards/upstream-watch.ts';
-import { type RehearsalEvents, RehearsalWait } from '../rehearsal/rehearsal-wait.ts';
 import type { OpenedSource } from '../source/driver.ts';
 import type { ReplicationEnd, RetireResult, SourceStream } from '../source/stream.ts';
 import { logUnmatchedPrefixes } from '../source/unmatched-prefixes.ts';
@@ -47,7 +46,17 @@ const PROBE_MS = 5_000;
 /** Above this many unconfirmed entries, throughput matters more than how recent the state is. */
 const MIN_BACKLOG_ENTRIES = 1_000;
 
-interface PipelineOptions extends Partial<RehearsalEvents> {
+/** Keeps a pipeline from using the destination. The source's entries wait as they would during an outage. */
+export interface Hold {
+  /** The position that the source must continue. */
+  readonly checkpoint: Checkpoint;
+  readonly released: AbortSignal;
+  /** Called once the source has started. */
+  readonly onReceiving: () => void;
+}
+
+interface PipelineOptions {
+  readonly hold?: Hold | undefined;
   readonly source: OpenedSource;
   /** Client of the destination. */
   readonly client: EtcdClient;
@@ -79,7 +88,6 @@ export class Pipeline {
   readonly destination: Destination;
   readonly source: SourceStream;
   readonly audits: Audits;
-  readonly rehearsal: RehearsalWait;
   readonly lag = new LagClock();
   readonly outcomes = new OutcomeCounts();
   /**
@@ -168,15 +176,6 @@ export class Pipeline {
       fence: options.fence,
     });
     this.audits = new Audits(context, this);
-    this.rehearsal = new RehearsalWait(context, {
-      onRehearsing: () => options.onRehearsing?.(),
-      onEnded: () => this.#catchUp.restart(this.sourceCommitted, this.confirmed),
-      isFailoverWaiting: () => options.isFailoverWaiting?.() === true,
-      client,
-      clusterId: this.source.identity.clusterId,
-      verify: checkpoint => this.source.verify(checkpoint),
-      signal: this.#abort.signal,
-    });
     this.#install = new SnapshotInstall({
       pending: storage.snapshots,
       state,
@@ -204,7 +203,6 @@ export class Pipeline {
   }
 
   get phase(): Phase {
-    if (this.rehearsal.isWaiting) return 'rehearsing';
     if (this.stall !== undefined) return 'stalled';
     if (this.progress !== undefined) return 'bootstrapping';
     if (this.#isDraining) return 'draining';
@@ -229,7 +227,7 @@ export class Pipeline {
    * yet.
    */
   get isBlocked(): boolean {
-    if (this.rehearsal.isWaiting) return false;
+    if (this.#isHeld) return false;
     return this.#isBlocked || this.destination.writer.checkpoint === undefined;
   }
 
@@ -395,6 +393,18 @@ export class Pipeline {
     });
   }
 
+  get #isHeld(): boolean {
+    return this.#options.hold?.released.aborted === false;
+  }
+
+  async #receiveOnly({ checkpoint, released, onReceiving }: Hold): Promise<void> {
+    onReceiving();
+    await this.source.verify(checkpoint);
+    await untilAborted(AbortSignal.any([released, this.endSignal]));
+    this.endSignal.throwIfAborted();
+    this.#catchUp.restart(this.sourceCommitted, this.confirmed);
+  }
+
   async #writeToDestination(): Promise<void> {
     const { storage } = this;
     const { logger } = this.#context;
@@ -409,8 +419,8 @@ export class Pipeline {
       history: storage.history,
       refuseReversed: this.#options.refuseReversed,
     };
-    const checkpoint = await this.rehearsal.claimAfter(() => writer.open(local));
-    await this.rehearsal.refresh();
+    if (this.#options.hold) await this.#receiveOnly(this.#options.hold);
+    const checkpoint = await writer.open(local);
     logger.info({ index: checkpoint.index, term: checkpoint.term }, 'claimed the checkpoint');
     await this.#holdingLeases(this.source.verify(checkpoint));
     if (checkpoint.seeding === undefined) await storage.former.drop();
@@ -574,7 +584,7 @@ export class Pipeline {
     const { source, confirmed, progress } = this;
     const { writer, leases } = this.destination;
     const hasEntries = source.committed > confirmed || this.#install.progress !== undefined;
-    const isPaused = this.#isFrozen || this.rehearsal.isWaiting;
+    const isPaused = this.#isFrozen || this.#isHeld;
     const isBehind = !isPaused && (hasEntries || this.sourceCommitted > confirmed);
     const side = hasEntries || this.isBlocked ? 'destination' : 'source';
     // Lease requests count as progress only during startup, or while received entries are waiting.

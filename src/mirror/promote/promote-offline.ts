@@ -1,14 +1,14 @@
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { isRehearsing } from '../../checkpoint/opening.ts';
 import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import { FINISH_REQUEST } from '../../server/promotion/queue.ts';
-import { refuseDuringRehearsal } from '../admission.ts';
-import { discardRehearsal } from '../rehearsal/take-back.ts';
 import type { IsAnswering, OpenOfflineSource } from '../source/source.ts';
+import { refusePromoted } from '../writer/validate-checkpoint.ts';
 import { OfflinePipeline } from './offline-pipeline.ts';
 import type { MirrorPromotion } from './promotion.ts';
 
@@ -52,12 +52,8 @@ export async function promoteOffline(
     const recorded = found?.opening.kind === 'rehearsing' ? undefined : found;
     if (recorded === undefined && promotion.request === FINISH_REQUEST)
       throw new SyncerError('PROMOTE_CALLED_OFF', 'the promotion has been taken back');
-    if (found?.opening.kind === 'rehearsing') {
-      const refusal = refuseDuringRehearsal(promotion.request);
-      if (refusal !== undefined) throw refusal;
-      if (!dryRun)
-        await discardRehearsal({ context: options, client, checkpoint: found, signal: until });
-    }
+    // The role loop discards a rehearsal before it comes here.
+    if (isRehearsing(found) && !dryRun) refusePromoted(found);
     if (recorded !== undefined) {
       reportAlreadyPromoted(recorded, options);
       await promotion.resume(replication, recorded, until);

@@ -1,15 +1,13 @@
-import { ERROR_CODES } from '../../base/errors/error-codes.ts';
+import { ERROR_CODES, isFatalSourceError } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { FINISH_REQUEST, type Promotion } from '../../server/promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import type { State } from '../../storage/state/state.ts';
-import { refuseDuringRehearsal } from '../admission.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import { inspectRehearsal } from '../rehearsal/inspect.ts';
 import { rehearsalWarnings } from '../rehearsal/standby-use.ts';
-import { type Facts, isFatalSourceError } from '../role.ts';
 import type { Source } from '../source/source.ts';
 import { checkDestinationCompaction } from './compaction-check.ts';
 import { type OfflinePromotionTarget, promoteOffline } from './promote-offline.ts';
@@ -28,6 +26,9 @@ interface PromoterOptions {
   readonly source: Pick<Source, 'openOffline' | 'isAnswering' | 'check'>;
   /** Returns the current pipeline, if there is one. */
   readonly pipeline: () => Pipeline | undefined;
+  readonly keepRehearsal?: PromotionOptions['keepRehearsal'];
+  /** Called when a rehearsal has opened the destination to its clients. */
+  readonly onRehearsing?: () => void;
 }
 
 /** Placeholder cluster ID for a promotion that ends before it contacts a source. */
@@ -44,6 +45,7 @@ class WaitingPromotion implements Promotion {
   /** The status of an earlier attempt that a source failure interrupted. */
   readonly status: PromotionStatus | undefined;
   readonly cancel: () => boolean;
+  hasEndedRehearsal = false;
 
   constructor(request: PromotionRequest, cancel: () => boolean, interrupted?: PromotionStatus) {
     this.request = request;
@@ -91,7 +93,7 @@ export class Promoter {
   }
 
   /** See `Facts.promotion`. */
-  get waiting(): Facts['promotion'] {
+  get waiting(): 'none' | 'waiting' | 'overdue' {
     if (this.#waiting === undefined) return 'none';
     return this.#connectAbort.signal.aborted ? 'overdue' : 'waiting';
   }
@@ -123,17 +125,13 @@ export class Promoter {
     if (waiting !== undefined) this.#create(waiting.request, NO_CLUSTER).failed(error);
   }
 
-  /** Returns true if the waiting promotion ends the rehearsal, and refuses one that does not. */
-  admitDuringRehearsal(): boolean {
-    const request = this.#waiting?.request;
-    if (request === undefined) return false;
-    const repeat = new SyncerError(
-      'PROMOTE_CALLED_OFF',
-      'etcd-syncer was starting: repeat the command',
-    );
-    const refusal = refuseDuringRehearsal(request) ?? (request.dryRun ? repeat : undefined);
-    if (refusal !== undefined) this.refuse(refusal);
-    return refusal === undefined;
+  get waitingRequest(): PromotionRequest | undefined {
+    return this.#waiting?.request;
+  }
+
+  /** Records that the waiting failover has waited for a rehearsal's end, and not for the source. */
+  noteRehearsalEnded(): void {
+    if (this.#waiting !== undefined) this.#waiting.hasEndedRehearsal = true;
   }
 
   /**
@@ -162,7 +160,7 @@ export class Promoter {
     // A request to `run` has waited for the source, which may have come back since the operator
     // gave --accept-loss. The promotion then ignores that flag if the source responds. A standalone
     // `promote` is exempt: it always starts by connecting, and its operator is watching.
-    const isLate = !(this.#isPromoteCommand || pipeline.rehearsal.wasDiscarded);
+    const isLate = !(this.#isPromoteCommand || waiting.hasEndedRehearsal);
     this.#runWith(waiting.request, pipeline, isLate);
   }
 
@@ -257,6 +255,7 @@ export class Promoter {
       ...more,
       request,
       clusterId,
+      keepRehearsal: this.#options.keepRehearsal,
       probe: {
         listeningSinceMs: this.#listeningSinceMs,
         heartbeatMs: pipeline()?.source.contact.heartbeatMs,
@@ -303,7 +302,9 @@ export class Promoter {
   async #run(promotion: MirrorPromotion, pipeline: Pipeline): Promise<void> {
     try {
       await promotion.run(pipeline, AbortSignal.any([pipeline.endSignal, promotion.cancelled]));
-      if (promotion.isOpen) pipeline.stop();
+      if (!promotion.isOpen) return;
+      if (promotion.request.rehearsal) this.#options.onRehearsing?.();
+      pipeline.stop();
     } catch (thrown) {
       if (isInterruptedBySource(promotion, pipeline)) {
         // Requeue the request. Once replication has stopped with that error, the promotion restarts

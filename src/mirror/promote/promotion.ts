@@ -72,6 +72,8 @@ export interface PromotionOptions {
   readonly isLate?: boolean;
   /** True if the promotion record already exists, and this promotion finishes an earlier one. */
   readonly isResumed?: boolean;
+  /** Copies a rehearsal's keys from the destination to the data directory. */
+  readonly keepRehearsal?: ((clusterId: bigint) => Promise<void>) | undefined;
   /** Compares the source with the destination, and returns the number of differences. */
   readonly compare: (signal: AbortSignal) => Promise<number>;
   /** Returns further warnings. It runs beside the other steps, so that clients do not wait for it. */
@@ -352,10 +354,13 @@ export class MirrorPromotion {
   async #rehearse(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { client } = replication.destination;
     const retry = <T>(work: () => Promise<T>) => this.#retry('record the rehearsal', work, signal);
+    const keep = () => retry(async () => this.#options.keepRehearsal?.(this.#options.clusterId));
     await recordRehearsal(client, this.#store(client), retry, async () => {
+      await keep();
       await this.#openToClients(replication, signal);
       return this.#seconds ?? 0;
     });
+    await keep();
     await this.#sideChecks;
     this.#enter('done');
   }

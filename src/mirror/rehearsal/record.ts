@@ -2,9 +2,9 @@ import * as z from 'zod';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
+import type { OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
-import type { PromotionRecordStore } from '../promote/promotion-record-store.ts';
 import { BASELINE, readBaseline } from './baseline.ts';
 import { RehearsalMarker } from './marker.ts';
 
@@ -48,7 +48,7 @@ export async function readRehearsal(
  */
 export async function recordRehearsal(
   client: EtcdClient,
-  store: PromotionRecordStore,
+  store: { readonly key: ByteString; find(): Promise<OpenedCheckpoint | undefined> },
   retry: <T>(attempt: () => Promise<T>) => Promise<T>,
   open: () => Promise<number>,
 ): Promise<void> {

@@ -3,6 +3,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { Contender, ContenderPeriod, PassiveRole } from '../ha/contender.ts';
+import type { ElectionFallback } from '../ha/election-fallback.ts';
 import type { SourceConsumer, SourceStream } from './stream.ts';
 
 /**
@@ -32,6 +33,7 @@ export interface HaElection {
   readonly clusterId: bigint;
   /** A destination client with short deadlines. */
   readonly client: EtcdClient;
+  readonly fallback?: ElectionFallback;
 }
 
 /** With --ha: a period in which this instance is the active one. */

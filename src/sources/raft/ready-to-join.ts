@@ -12,6 +12,7 @@ import {
   checkDestinationPermissions,
   checkRequestLimits,
 } from '../../mirror/preflight/destination.ts';
+import { localRehearsal } from '../../mirror/rehearsal/local-record.ts';
 import { withoutPromotion } from '../../mirror/rehearsal/take-back.ts';
 import { refuseSharedLeases } from '../../mirror/writer/refuse-source.ts';
 import { neededSeeding } from '../../mirror/writer/seeding/on-nonempty.ts';
@@ -46,6 +47,8 @@ export async function checkReadyToJoin(context: Context, options: ReadinessOptio
   const { http, peerTls: tls } = source;
   const urls = { listenUrls, advertiseUrls: advertiseUrls(config) };
   await verifyPeerUrls({ ...urls, http, tls, logger, signal });
+  // Receiving must not depend on what a test has done to the standby.
+  if ((await localRehearsal(config.dataDir).read()) !== undefined) return;
   using client = await destinationCluster(context).connect();
   await retry(() => checkDestination(context, client, options), {
     logger,

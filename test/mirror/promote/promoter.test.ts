@@ -98,7 +98,6 @@ test('can connect to the source again after a promotion requested before the fir
     endSignal: signal,
     readIndex,
     storage,
-    rehearsal: { wasDiscarded: false },
   };
   promotions.onWriting(replication as unknown as Pipeline);
   await promotions.idle();

@@ -1,13 +1,14 @@
-import { errorText, SyncerError } from '../../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { retry } from '../../../base/util/retry.ts';
 import type { Context } from '../../../config/context.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import { followsFailback } from '../../../learner/membership/acquire-learner.ts';
-import type { LearnerMembership } from '../../../learner/membership/learner-member.ts';
+import { findLearner, type LearnerMembership } from '../../../learner/membership/learner-member.ts';
 import { promotedLearnerError } from '../../../learner/membership/learner-promoted.ts';
 import type { SourceAccess } from '../../../learner/membership/source-access.ts';
 import type { Leadership } from '../../../mirror/ha/leadership.ts';
 import type { HandOver } from '../../../mirror/ha/learner-record.ts';
+import { localRehearsal } from '../../../mirror/rehearsal/local-record.ts';
 import type { ActivePeriod } from '../../../mirror/source/driver.ts';
 import { identityOf } from '../../../storage/data-dir/identity.ts';
 import { closeStorage, type Storage } from '../../../storage/data-dir/storage.ts';
@@ -17,6 +18,8 @@ import {
   handOverLearner,
   recordCaughtUp,
   recordLearnerPromoted,
+  type SharedLearner,
+  type SharedLearnerOptions,
 } from './shared-learner.ts';
 
 interface AcquireOptions {
@@ -112,7 +115,7 @@ export class SharedLearnerPeriod {
       this.#options.learnerDueIn(delayMs);
     };
     const attempt = () =>
-      acquireSharedLearner({
+      this.#acquireOrResume({
         ...this.#recordOptions,
         http: source.http,
         source: client,
@@ -176,6 +179,31 @@ export class SharedLearnerPeriod {
       await handOverLearner(this.#recordOptions, membership.memberId, position);
     } catch (error) {
       logger.info({ reason: errorText(error) }, 'could not hand over the learner');
+    }
+  }
+
+  /**
+   * If a test has made the learner record unusable, the instance that had the learner resumes it. That
+   * changes nothing in the source's membership, so it needs no leadership. Any other instance waits.
+   */
+  async #acquireOrResume(options: SharedLearnerOptions): Promise<SharedLearner> {
+    try {
+      return await acquireSharedLearner(options);
+    } catch (cause) {
+      const { code, message } = toSyncerError(cause);
+      const rehearsal =
+        code.startsWith('DEST_') && (await localRehearsal(this.#context.config.dataDir).read());
+      if (!rehearsal) throw cause;
+      const { learner } = rehearsal;
+      if (
+        learner?.instanceId !== options.instanceId ||
+        learner.memberId === options.lostLearnerId
+      ) {
+        const text = `the learner cannot be replaced until the standby accepts writes: ${message}`;
+        throw new SyncerError('DEST_UNREACHABLE', text, {}, { cause });
+      }
+      const own = { join: false, memberId: learner.memberId, isReplacement: true };
+      return { ...(await findLearner({ ...options, ...own })), handOver: undefined };
     }
   }
 

@@ -57,7 +57,7 @@ type RecordOptions = Pick<
 >;
 
 /** The learner of the active instance. */
-interface SharedLearner extends LearnerMembership {
+export interface SharedLearner extends LearnerMembership {
   /**
    * The position at which another instance handed the learner over; undefined if there was no
    * handover.

@@ -1,0 +1,130 @@
+import * as z from 'zod';
+import { isRetried } from '../../base/errors/error-codes.ts';
+import { errorText, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { replyJson } from '../../base/http/reply.ts';
+import { withTimeout } from '../../base/util/pause.ts';
+import { isRehearsing } from '../../checkpoint/opening.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { ModeContext } from '../../server/mode.ts';
+import { instanceUrl } from '../../config/own-urls.ts';
+import { openRemote } from '../../server/admin-client.ts';
+import type { Route } from '../../server/http/routes.ts';
+import type { ElectionFallback } from '../ha/election-fallback.ts';
+import type { InstanceIdentity, Leader } from '../ha/leader-key.ts';
+import { LOCAL_REHEARSAL_FORMAT } from './local-record.ts';
+import type { RehearsalTracker } from './tracker.ts';
+
+const PATH = '/ha/rehearsal';
+const TIMEOUT_MS = 2_000;
+
+const ANSWER = z.object({
+  active: z.boolean(),
+  reads_standby: z.boolean(),
+  record: z.string().transform(LOCAL_REHEARSAL_FORMAT.parse).optional(),
+});
+
+/** The route at which other instances ask this one about a rehearsal. */
+export function rehearsalRoute(tracker: RehearsalTracker, isElected: () => boolean): Route {
+  const answer = (): z.input<typeof ANSWER> => ({
+    active: isElected(),
+    reads_standby: tracker.blocker === undefined,
+    record: tracker.current && LOCAL_REHEARSAL_FORMAT.print(tracker.current),
+  });
+  return {
+    method: 'GET',
+    path: PATH,
+    access: 'operator',
+    handle: (_, response) => replyJson(response, answer()),
+  };
+}
+
+/** Answers a passive instance's questions from the data directory's record, and by asking the active one. */
+export class RehearsalPeers implements ElectionFallback {
+  readonly #context: ModeContext;
+  readonly #tracker: RehearsalTracker;
+  readonly #sourceId: bigint;
+  #lastLeader: Leader | undefined;
+  /** The instance that is active without a leader key. It may get one only after the rehearsal. */
+  #keyless: Leader | undefined;
+  /** How long it is waited for then. */
+  #graceEndMs = 0;
+  #asking: Promise<void> | undefined;
+
+  constructor(context: ModeContext, tracker: RehearsalTracker, sourceId: bigint) {
+    this.#context = context;
+    this.#tracker = tracker;
+    this.#sourceId = sourceId;
+  }
+
+  get lastElected(): InstanceIdentity | undefined {
+    return this.#tracker.current?.active;
+  }
+
+  noteLeader(leader: Leader): void {
+    this.#lastLeader = leader;
+    this.#keyless = undefined;
+  }
+
+  async checkpointOr(read: () => Promise<Checkpoint | undefined>): Promise<Checkpoint | undefined> {
+    let found: Checkpoint | undefined = this.#tracker.current?.checkpoint;
+    if (found !== undefined) return found;
+    try {
+      found = await read();
+      if (isRehearsing(found)) await this.#tracker.refresh(this.#sourceId);
+      if (found === undefined || isRehearsing(found)) await this.#fetchRecord();
+    } catch (error) {
+      if (!(await this.excuses(toSyncerError(error)))) throw error;
+    }
+    return this.#tracker.current?.checkpoint ?? found;
+  }
+
+  async excuses({ code }: SyncerError): Promise<boolean> {
+    if (!code.startsWith('DEST_') || code === 'DEST_PROMOTED') return false;
+    const fetching = this.#fetchRecord();
+    // An ordinary takeover must not wait for an instance that is gone.
+    if (!isRetried(code)) await fetching;
+    return this.#tracker.current !== undefined;
+  }
+
+  async findActive(isReadable: boolean): Promise<Leader | undefined> {
+    const { current } = this.#tracker;
+    const last = current && (current.active ?? this.#lastLeader);
+    const candidate = last
+      ? { ...last, destination: current.standbyId, createRevision: 0, leaseId: 0n }
+      : this.#keyless;
+    const answer = await this.#ask(candidate);
+    this.#keyless = answer?.active && (answer.reads_standby || !isReadable) ? candidate : undefined;
+    if (current !== undefined)
+      this.#graceEndMs = performance.now() + this.#context.config.haLeaseTtl * 1_000;
+    return performance.now() < this.#graceEndMs ? this.#keyless : undefined;
+  }
+
+  /** Never rejects. */
+  async #fetchRecord(): Promise<void> {
+    if (this.#tracker.current !== undefined) return;
+    this.#asking ??= this.#ask(this.#lastLeader).then(async answer => {
+      if (answer?.record?.checkpoint.clusterId === this.#sourceId)
+        await this.#tracker.adopt(answer.record);
+      this.#asking = undefined;
+    });
+    await this.#asking;
+  }
+
+  async #ask(instance: InstanceIdentity | undefined): Promise<z.output<typeof ANSWER> | undefined> {
+    const { config, logger } = this.#context;
+    if (instance === undefined || instance.url === instanceUrl(config)) return undefined;
+    try {
+      using remote = await openRemote(config, logger, instance.url);
+      const signal = withTimeout(this.#context.signal, TIMEOUT_MS);
+      return ANSWER.parse(
+        await remote.call({ method: 'GET', path: PATH, asOperator: true, signal }),
+      );
+    } catch (error) {
+      logger.debug(
+        { url: instance.url, reason: errorText(error) },
+        'could not ask about a rehearsal',
+      );
+      return undefined;
+    }
+  }
+}

@@ -1,0 +1,139 @@
+import {
+  type ByteString,
+  EMPTY_BYTES,
+  fromByteString,
+  utf8ToByteString,
+} from '../../base/model/bytes.ts';
+import { decodeJson } from '../../base/util/stored-json.ts';
+import { checkpointKey, tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { isRehearsing } from '../../checkpoint/opening.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
+import {
+  writeCreateCompare,
+  writeDeleteOp,
+  writePutOp,
+  writeValueCompare,
+} from '../../etcd/wire/txn-encode.ts';
+import {
+  type InstanceIdentity,
+  lastLeaderKey,
+  leaderKey,
+  learnerRecordKey,
+  tryDecodeInstance,
+} from '../ha/leader-key.ts';
+import {
+  encodeLearnerRecord,
+  type LearnerRecord,
+  tryDecodeLearnerRecord,
+} from '../ha/learner-record.ts';
+import type { LocalRehearsal } from './local-record.ts';
+import { REHEARSAL_RECORD, type RehearsalRecord, rehearsalKey } from './record.ts';
+
+/** etcd-syncer's keys at the standby. Each is undefined if it is missing or malformed. */
+export interface FoundKeys {
+  readonly standbyId: bigint;
+  readonly checkpoint?: Checkpoint | undefined;
+  readonly record?: RehearsalRecord | undefined;
+  readonly active?: InstanceIdentity | undefined;
+  readonly learner?: LearnerRecord | undefined;
+}
+
+/**
+ * Returns the rehearsal that is in progress, if any. Only a valid checkpoint that is no older than
+ * the rehearsal's ends it. Anything else may be the work of a test.
+ */
+export function reconcile(
+  known: LocalRehearsal | undefined,
+  found: FoundKeys,
+): LocalRehearsal | undefined {
+  const { standbyId, checkpoint } = found;
+  const election = {
+    active: found.active ?? known?.active,
+    learner: found.learner ?? known?.learner,
+  };
+  if (checkpoint === undefined) return known && { ...known, ...election };
+  if (known !== undefined && isRolledBack(checkpoint, known.checkpoint)) return known;
+  if (!isRehearsing(checkpoint)) return undefined;
+  const started_ms = checkpoint.opening.atMs;
+  const record = [found.record, known?.record].find(each => each?.started_ms === started_ms);
+  return { standbyId, checkpoint, record: record ?? { started_ms }, ...election };
+}
+
+function isRolledBack(found: Checkpoint, known: Checkpoint): boolean {
+  const isComparable = found.history === known.history && found.source === known.source;
+  return isComparable && found.opening?.kind !== 'promoted' && found.index < known.index;
+}
+
+/** Reads one pair's keys at a standby whose clients may have done anything to them. */
+export class StandbyKeys {
+  readonly #client: EtcdClient;
+  readonly #sourceId: bigint;
+  readonly #keys: Readonly<Record<'checkpoint' | 'leader' | 'learner', ByteString>>;
+
+  constructor(client: EtcdClient, checkpointPrefix: string, sourceId: bigint) {
+    const prefix = utf8ToByteString(checkpointPrefix);
+    this.#client = client;
+    this.#sourceId = sourceId;
+    this.#keys = {
+      checkpoint: checkpointKey(prefix, sourceId),
+      leader: leaderKey(prefix, sourceId),
+      learner: learnerRecordKey(prefix, sourceId),
+    };
+  }
+
+  async read(isHa: boolean): Promise<FoundKeys> {
+    const keys = this.#keys;
+    const { header, kvs } = await this.#client.range({ key: fromByteString(keys.checkpoint) });
+    const standbyId = toId(header?.cluster_id);
+    const checkpoint = tryDecodeCheckpoint(kvs[0]?.value ?? EMPTY_BYTES);
+    const others = [
+      rehearsalKey(keys.checkpoint),
+      ...(isHa ? [lastLeaderKey(keys.leader), keys.learner] : []),
+    ];
+    const [record, active, learner] = await Promise.all(others.map(key => this.#get(key)));
+    return {
+      standbyId,
+      checkpoint: checkpoint?.clusterId === this.#sourceId ? checkpoint : undefined,
+      record: record && decodeJson(REHEARSAL_RECORD, record),
+      active: active && tryDecodeInstance(active),
+      learner: learner && tryDecodeLearnerRecord(learner, standbyId),
+    };
+  }
+
+  /** Deletes the leader keys if they are malformed, since no instance could be elected again. */
+  async clearMalformedLeader(): Promise<void> {
+    for (const key of [lastLeaderKey(this.#keys.leader), this.#keys.leader]) {
+      const value = await this.#get(key);
+      if (value === undefined || tryDecodeInstance(value) !== undefined) continue;
+      const txn = ifUnchanged(key, value);
+      writeDeleteOp(txn, key, `${key}\0` as ByteString);
+      await this.#client.txn(txn.finish());
+    }
+  }
+
+  /** Puts the record back unless there is a valid one. Without it, a takeover cannot free the learner's slot. */
+  async restoreLearner(record: LearnerRecord): Promise<void> {
+    const key = this.#keys.learner;
+    const value = await this.#get(key);
+    if (value && tryDecodeLearnerRecord(value, record.destination)) return;
+    const txn = ifUnchanged(key, value);
+    // The learner may have acknowledged more entries since it was offered.
+    writePutOp(txn, key, encodeLearnerRecord({ ...record, handOver: undefined }), 0n);
+    await this.#client.txn(txn.finish());
+  }
+
+  async #get(key: ByteString): Promise<Uint8Array | undefined> {
+    const [found] = (await this.#client.range({ key: fromByteString(key) })).kvs;
+    return found && (found.value?.length ? found.value : EMPTY_BYTES);
+  }
+}
+
+function ifUnchanged(key: ByteString, value: Uint8Array | undefined): Writer {
+  const txn = new Writer(1024);
+  if (value === undefined) writeCreateCompare(txn, key, 0);
+  else writeValueCompare(txn, key, value);
+  return txn;
+}
