@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { printable } from '../../base/util/printable.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import { UNDO_PATHS } from '../../replica/rehearsal/routes.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
@@ -73,6 +74,8 @@ async function followUndo(
         'etcd-syncer has restarted, or another instance has taken over: repeat the command';
       throw new SyncerError('INTERRUPTED', text);
     }
+    if (undo.step === 'completed' && undo.warning)
+      process.stderr.write(`Warning: ${printable(undo.warning)}\n`);
     if (undo.step === 'completed' && undo.saved) return undo.saved;
     if (undo.step === 'completed' && undo.unsaved) return { unsaved: undo.unsaved };
     if (undo.step === 'completed')

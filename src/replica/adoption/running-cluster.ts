@@ -39,8 +39,12 @@ export class RunningCluster implements Disposable {
   }
 
   /** One for each member, after `logIn`. */
+  get clients(): readonly MemberClient[] {
+    return this.#clients?.all ?? [];
+  }
+
   get clientPorts(): readonly ClientPort[] {
-    return this.#clients?.all.map(({ port }) => port) ?? [];
+    return this.clients.map(({ port }) => port);
   }
 
   async addVirtualMembers(signal: AbortSignal): Promise<void> {
@@ -77,6 +81,16 @@ export class RunningCluster implements Disposable {
     );
   }
 
+  /** Lifts the fence, and resolves once the members have a leader. */
+  async unfence(signal: AbortSignal): Promise<void> {
+    this.adopter.isSilent = false;
+    await this.within(
+      () => `${this.#name} to elect a leader`,
+      signal,
+      until => this.adopter.makeAdoptionDurable(until),
+    );
+  }
+
   /** Lifts the fence and removes the virtual members. Waits for as long as it takes. */
   async release(signal: AbortSignal): Promise<void> {
     this.waitingFor = () => `${this.#name} to remove the virtual members: ${this.adopter.summary}`;
@@ -108,7 +122,7 @@ export class RunningCluster implements Disposable {
 
   /** Requires two equal readings, because the members cannot be read at the same instant. */
   async #untilLeaderless(signal: AbortSignal): Promise<readonly FencedMember[]> {
-    const clients = this.#clients?.all ?? [];
+    const { clients } = this;
     for (let previous = ''; ; await pause(POLL_MS, signal)) {
       const readings = await Promise.all(clients.map(readIfFenced));
       const fenced = readings.filter(reading => reading !== undefined);

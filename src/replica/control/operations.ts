@@ -66,8 +66,8 @@ export class Operations {
     }
     if (this.#undo === undefined) return undefined;
     const { step, started_at, waiting_for, error } = this.#undo.status;
-    const { saved, unsaved } = this.#undo.steps;
-    return { step, started_at, waiting_for, error, saved, unsaved };
+    const { saved, unsaved, warning } = this.#undo.steps;
+    return { step, started_at, waiting_for, error, saved, unsaved, warning };
   }
 
   get failbackState(): State['failback'] {

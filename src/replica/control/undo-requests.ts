@@ -118,11 +118,10 @@ export class UndoRequests implements UndoApi {
     const { operations, rehearsals } = this.#controller;
     waiting.reason = DISCARDS;
     await rehearsals.review();
-    await this.#begin({ isFailover: true, standbyId }, ({ warnings }) => {
+    await this.#begin({ isFailover: true, standbyId }, () => {
       if (waiting.isFinished) throw new SyncerError('PROMOTE_CALLED_OFF', 'it was cancelled');
       // The standby's clients would otherwise keep their watches on data that has gone.
       waiting.isCancellable = false;
-      waiting.reason = [DISCARDS, ...warnings].join('; ');
     });
     if (operations.undo?.steps.undoes === 'promotion')
       await operations.undo.abort('a failover was requested');

@@ -161,6 +161,10 @@ export class PromotableStandby implements Promotable {
     return this.#session.node.leader.ending;
   }
 
+  get undoNotes(): readonly string[] | undefined {
+    return this.followsRehearsal ? this.#session.options.undo?.()?.notes : undefined;
+  }
+
   get followsRehearsal(): boolean {
     return this.#session.options.undo?.()?.seenRevision !== undefined;
   }

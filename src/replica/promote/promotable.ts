@@ -58,6 +58,8 @@ export interface Promotable {
   readonly ending: Ending | undefined;
   /** True if a rehearsal's data was discarded while its clients may have been connected. */
   readonly followsRehearsal: boolean;
+  /** Warnings about how that data was discarded. */
+  readonly undoNotes?: readonly string[] | undefined;
   /** Why the watches that were open at the standby could not be cancelled during a failover. */
   readonly watchResetFailure: string | undefined;
   /** The result of the latest readiness check. */

@@ -161,7 +161,7 @@ export class ReplicaPromotion implements Promotion {
 
   get #warnings(): readonly PromotionIssue[] {
     const { skipped = 0, excess = 0 } = this.#lostRevisions ?? {};
-    const { watchResetFailure } = this.#options.standby;
+    const { watchResetFailure, undoNotes = [] } = this.#options.standby;
     const texts = [
       this.#hasDirectWrites && 'the source is still receiving writes, which will not be replicated',
       (this.#missedWrites ?? 0) > 0 &&
@@ -173,6 +173,7 @@ export class ReplicaPromotion implements Promotion {
       skipped > 0 &&
         this.request.keepWatches === true &&
         "--keep-watches leaves the standby's watches open, and their clients may have seen lost writes: restart the standby's clients, API servers first",
+      ...undoNotes,
       ...this.#extraWarnings,
     ];
     return texts.filter(text => text !== false).map(text => ({ text }));

@@ -61,6 +61,8 @@ const PENDING = z.object({
   saved: SAVED_CHANGES.optional(),
   /** In place of `saved`: why a rehearsal's writes are discarded without a copy. */
   unsaved: z.string().optional(),
+  /** What the operator has to do afterwards: see ../rehearsal/shrink.ts. */
+  warning: z.string().optional(),
 });
 
 export const UNDO_RECORD = z.object({
@@ -80,6 +82,8 @@ export const UNDO_RECORD = z.object({
   pending: PENDING.optional(),
   /** The standby's revision when a failover discarded its data. Clients may still know it. */
   seenRevision: NATURAL.optional(),
+  /** What that failover has to report about the undo. */
+  notes: z.array(z.string()).readonly().optional(),
   /** Written by `promote --confirm-cleanup`: see ../requests/write-hold.ts. */
   confirmedMarks: z.array(HEX_ID).readonly().optional(),
 });

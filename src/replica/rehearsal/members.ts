@@ -30,9 +30,9 @@ export async function findExtras(ports: PeerPorts, listed: readonly Member[]): P
   ];
 }
 
-export function describeRemoval(member: Member): string {
+export function describeExtra(member: Member): string {
   const kind = member.isLearner ? 'learner' : 'unstarted member';
-  return `the ${kind} ${formatId(member.id)} (${namesOf([member])}) will be removed from the standby`;
+  return `the ${kind} ${formatId(member.id)} (${namesOf([member])})`;
 }
 
 /** Returns the members that respond. Throws STANDBY_UNREACHABLE if they are too few. */

@@ -33,7 +33,7 @@ import type { PendingUndo, PromotionToUndo } from '../records/undo-record.ts';
 import { newMarkedId } from '../requests/write-hold.ts';
 import { logInAtDestination } from '../setup/destination.ts';
 import { problemOf } from '../switchover/plan.ts';
-import { describeRemoval, findExtras, requireLeader, requireMembers } from './members.ts';
+import { describeExtra, findExtras, requireLeader, requireMembers } from './members.ts';
 
 /* Plans an undo without changing either cluster. */
 
@@ -140,7 +140,9 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
   using peers = await openPeerClient(standbyPeerSettings(config), logger);
   const { responding, hasLeader, ...members } = await inspectMembers(context, peers, request);
   const blockers: string[] = [];
-  const warnings = members.extras.map(describeRemoval);
+  const warnings = members.extras.map(
+    each => `${describeExtra(each)} will be removed from the standby`,
+  );
   const planWith = (term: number): CheckedUndo['adoption'] => ({
     ...members,
     termLimit: termLimitAfter(term),

@@ -33,8 +33,9 @@ import { logInAtDestination } from '../setup/destination.ts';
 import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
 import { describeObjection, readUndoEvidence, undoTargetOf } from './evidence.ts';
-import { removeExtras, requireMembers } from './members.ts';
+import { describeExtra, removeExtras, requireMembers } from './members.ts';
 import { countLastingWatchers, describeOpenWatches, proveSource } from './plan.ts';
+import { findFull, shrink } from './shrink.ts';
 
 const POLL_MS = 100;
 const GUARD_RETRY_MS = 500;
@@ -54,7 +55,7 @@ interface UndoOptions {
 
 /**
  * Makes a promoted cluster the standby again. The steps are a failback's, applied to the other
- * cluster. Its data is untouched until `seeding`.
+ * cluster. Its data is untouched until it has been saved.
  */
 export class UndoSteps implements ReportedOperation<UndoStep> {
   readonly name = 'undo';
@@ -81,6 +82,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   #fenced: FencedMember | undefined;
   #saved: SavedChanges | undefined;
   #unsaved: string | undefined;
+  #warning: string | undefined;
   #revision: number | undefined;
   #objection: Objection | undefined;
   /** True if the standby listed this undo's virtual members when the guard ran. */
@@ -103,6 +105,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     this.undoes = endingOf(host.store.record.undo).kind;
     this.#saved = pending.saved;
     this.#unsaved = pending.unsaved;
+    this.#warning = pending.warning;
     this.#epoch = pending.epoch;
     this.#revision = pending.revision;
     this.#isOffline = pending.isOffline;
@@ -115,6 +118,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   get unsaved(): string | undefined {
     return this.#unsaved;
+  }
+
+  get warning(): string | undefined {
+    return this.#warning;
   }
 
   async open(): Promise<void> {
@@ -134,10 +141,11 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       revision,
       saved,
       unsaved: this.#unsaved,
+      warning: this.#warning,
       isOffline,
       epoch: this.#epoch,
     };
-    await this.#write({ pending, seenRevision });
+    await this.#write({ pending, seenRevision, notes: notesOn(pending) });
     if (step === 'seeding') {
       this.#options.halt.throwIfAborted();
       await this.#write({ pending: { ...pending, isAnnounced: true } });
@@ -289,8 +297,23 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   }
 
   async #save(signal: AbortSignal): Promise<void> {
-    const { promotion, folder } = this.#options;
     const from = required(this.#fenced, 'the fenced member');
+    // An earlier process may have saved the test's keys, and then deleted them in `#shrink`.
+    const isSaved = this.undoes === 'rehearsal' && (this.#saved ?? this.#unsaved) !== undefined;
+    if (!isSaved) await this.#copy(from, signal);
+    this.#revision = Math.max(this.#saved?.revision ?? 0, from.revision);
+    const watchers = this.#isFailover
+      ? 0
+      : await countLastingWatchers(this.#adopted.clientPorts, signal);
+    this.#mayHaveClients = this.#isFailover;
+    this.#isOffline = this.#isFailover && !this.#host.isReceiving;
+    if (watchers > 0 && !this.#mayHaveClients)
+      throw new SyncerError('ADOPTION_REFUSED', describeOpenWatches(watchers));
+    if (this.undoes === 'rehearsal') await this.#shrink(signal);
+  }
+
+  async #copy(from: FencedMember, signal: AbortSignal): Promise<void> {
+    const { promotion, folder } = this.#options;
     const options = {
       config: this.#context.config,
       from: { ...from, name: from.member.name },
@@ -305,14 +328,17 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
         : await saveChanges(options);
     this.#saved = 'unsaved' in outcome ? undefined : outcome;
     this.#unsaved = 'unsaved' in outcome ? outcome.unsaved : undefined;
-    this.#revision = this.#saved?.revision ?? from.revision;
-    const watchers = this.#isFailover
-      ? 0
-      : await countLastingWatchers(this.#adopted.clientPorts, signal);
-    this.#mayHaveClients = this.#isFailover;
-    this.#isOffline = this.#isFailover && !this.#host.isReceiving;
-    if (watchers > 0 && !this.#mayHaveClients)
-      throw new SyncerError('ADOPTION_REFUSED', describeOpenWatches(watchers));
+  }
+
+  async #shrink(signal: AbortSignal): Promise<void> {
+    const cluster = this.#adopted;
+    const full = await findFull(cluster.clients);
+    if (full.length === 0) return;
+    await this.record('saving');
+    await cluster.unfence(signal);
+    cluster.waitingFor = () => "the standby to free the space that the rehearsal's writes take";
+    this.#warning = await shrink(this.#context, full, this.#options.promotion.openRevision, signal);
+    this.#revision = (await cluster.fence(signal)).revision;
   }
 
   async #seed(): Promise<'refused' | undefined> {
@@ -362,4 +388,12 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     await store.write({ ...store.record, undo: changed(store.record.undo, change) });
     await sync?.share();
   }
+}
+
+function notesOn({ extras = [], unsaved, warning }: PendingUndo): string[] {
+  return [
+    ...extras.map(extra => `${describeExtra(extra)} was removed from the standby`),
+    unsaved && `the rehearsal's writes were not saved: ${unsaved}`,
+    warning,
+  ].filter(text => text !== undefined);
 }

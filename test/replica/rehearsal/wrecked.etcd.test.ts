@@ -2,7 +2,7 @@
 // @module-tag data-safety
 
 import { once } from 'node:events';
-import { appendFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
@@ -86,7 +86,7 @@ async function wreck(pair: ReplicaPair): Promise<string> {
   const client = new Etcd3({ hosts: pair.members[0]?.clientUrl ?? '' });
   using _ = { [Symbol.dispose]: () => client.close() };
   await expect(async () => {
-    for (;;) await client.put('key/load').value(Buffer.alloc(1_000_000));
+    for (let i = 0; ; i += 1) await client.put(`key/load${i}`).value(Buffer.alloc(1_000_000));
   }).rejects.toThrow('database space exceeded');
   return url;
 }
@@ -119,13 +119,15 @@ test('an undo and a failover both rebuild a wrecked standby', async () => {
   const learner = await wreck(pair);
   await receive(pair, 'first');
   await expect(takePort(pair)).rejects.toThrow('EADDRINUSE');
-  expect(await undo(pair)).toContain(`(${learner}) will be removed`);
+  const output = await undo(pair);
+  expect(output).toContain(`(${learner}) will be removed`);
+  expect(readFileSync(/\S+changes.jsonl/.exec(output)?.[0] ?? '', 'utf8')).toContain('key/load');
 
   await rehearse(pair);
   await wreck(pair);
   await restart(pair);
   await receive(pair, 'last');
-  await failOver(pair);
+  expect(await failOver(pair)).toContain('was removed from the standby');
   expect((await pair.ctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
   expect(await new Ballast(pair.syncer.dataDir).size()).toBe(0);
 });
@@ -144,6 +146,7 @@ longTest('a voter that was never started is removed, although the quorum needs i
 longTest('voters that were added or removed stay so', async () => {
   await using pair = await replicating({ size: 3 });
   const remove = async (name: string) => {
+    pair.members.find(member => member.name === name)?.expectExit();
     const line = new RegExp(`^(\\w+), started, ${name},`, 'm');
     await changeMembers(pair, 'remove', line.exec(await pair.ctl(['member', 'list']))?.[1] ?? '');
   };
@@ -224,7 +227,7 @@ longTest('a full disk prevents neither an undo nor a failover', { tags: ['tmpfs'
   await receive(pair, 'last');
   await fill();
   await restart(pair);
-  expect(await failOver(pair)).toContain('without a copy');
+  expect(await failOver(pair)).toContain('were not saved');
   expect(pair.syncer.output).not.toContain("could not cancel the standby's open watches");
 });
 

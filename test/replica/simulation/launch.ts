@@ -31,6 +31,7 @@ const EDGE: Readonly<Record<string, readonly string[]>> = {
     'server/http/admin-socket.ts',
     'server/status/probes/name-watch.ts',
     'server/status/probes/workspace-watch.ts',
+    'storage/data-dir/ballast.ts',
     'storage/log/lock.ts',
     'storage/state/state.ts',
   ],

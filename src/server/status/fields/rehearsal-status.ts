@@ -43,6 +43,8 @@ export interface UndoStatus {
     | undefined;
   /** Why a rehearsal's writes were discarded without a copy. */
   readonly unsaved?: string | undefined;
+  /** What the operator has to do afterwards. */
+  readonly warning?: string | undefined;
 }
 
 export function describeUndoStep({

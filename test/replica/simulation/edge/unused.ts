@@ -1,5 +1,6 @@
 import type { Logger } from '../../../../src/base/logger.ts';
 import { NEW_MEMBERSHIP } from '../../../../src/base/model/membership.ts';
+import * as http from './http.ts';
 
 /* Replaces the modules that would reach the real machine, and decide nothing in replica mode. */
 
@@ -26,6 +27,18 @@ export class ClientWrites {
 export class WorkspaceWatch {
   readonly status = { free_bytes: 2 ** 40, seconds: 0 };
   readonly start = nothing;
+}
+
+export class Ballast {
+  readonly size = (): number => 0;
+  readonly keep = nothing;
+  readonly makeRoom = nothing;
+  readonly release = nothing;
+}
+
+/** Of node:net, for the ports that a rehearsal holds. */
+export function createServer(onConnection: () => void): unknown {
+  return http.createServer().on('connection', onConnection);
 }
 
 /** Of node:tls. No URL has TLS, so no failure has a TLS diagnosis. */

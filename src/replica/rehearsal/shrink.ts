@@ -1,0 +1,64 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { required } from '../../base/util/required.ts';
+import { TestKeys } from '../../clusters/test-keys.ts';
+import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
+import { Maintenance } from '../../etcd/client/maintenance.ts';
+import type { MemberClient } from '../adoption/member-clients.ts';
+import { namesOf } from '../recovery/members.ts';
+
+/*
+ * etcd's client API compares each write with the size of the database that the member started with,
+ * even after a snapshot has replaced it (v3rpc, NewQuotaKVServer). A member that is seeded while it is
+ * full would therefore refuse all writes until it restarts, so the undo shrinks its file first.
+ */
+
+/** The largest --max-request-bytes that etcd recommends. */
+const REQUEST_BYTES = 10 * 1024 ** 2;
+
+/** Returns the responding members whose quota has no room for a large request. */
+export async function findFull(members: readonly MemberClient[]): Promise<MemberClient[]> {
+  const areFull = await Promise.allSettled(
+    members.map(async ({ port }) => {
+      const { bytes = 0, quotaBytes } = databaseSizeFromMetrics(await port.metrics()) ?? {};
+      return (
+        quotaBytes !== undefined && bytes > Math.max(quotaBytes - REQUEST_BYTES, quotaBytes / 2)
+      );
+    }),
+  );
+  return members.filter((_, i) => areFull[i]?.status === 'fulfilled' && areFull[i].value);
+}
+
+/** Discards the test's keys and all history. It needs a leader. Returns a warning if it fails. */
+export async function shrink(
+  { config, logger }: Context,
+  members: readonly MemberClient[],
+  openRevision: number,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const { client } = required(members[0], 'a full member');
+  const filter = keyFilterOf(config);
+  const keys = new TestKeys({ client, filter, ownsKeys: true, openRevision, signal });
+  const shrinkAt = async (member: MemberClient): Promise<void> => {
+    using maintenance = await Maintenance.connect(member.client);
+    await orAborted(maintenance.compact(), signal);
+    await orAborted(maintenance.defragment(), signal);
+  };
+  let reason = "discarding the test's keys frees too little";
+  try {
+    // The standby's readers would see a key of the source vanish, so those go last.
+    for (const by of ['create_revision', 'mod_revision'] as const) {
+      await keys.discard(by, async () => true);
+      for (const member of members) await shrinkAt(member);
+      if ((await findFull(members)).length === 0) return undefined;
+    }
+  } catch (error) {
+    signal.throwIfAborted();
+    reason = errorText(error);
+  }
+  const warning = `the standby was at its quota, and could not be shrunk (${reason}), so it may refuse writes: restart ${namesOf(members.map(({ member }) => member))}, and then disarm any NOSPACE alarm`;
+  logger.warn(warning);
+  return warning;
+}
