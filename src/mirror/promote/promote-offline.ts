@@ -7,6 +7,7 @@ import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Fence } from '../../etcd/client/write-gate.ts';
 import { FINISH_REQUEST } from '../../server/promotion/queue.ts';
+import { findRehearsal } from '../rehearsal/evidence.ts';
 import type { IsAnswering, OpenOfflineSource } from '../source/source.ts';
 import { refusePromoted } from '../writer/validate-checkpoint.ts';
 import { OfflinePipeline } from './offline-pipeline.ts';
@@ -48,7 +49,8 @@ export async function promoteOffline(
   );
   const until = AbortSignal.any([signal, replication.failed, promotion.cancelled]);
   try {
-    const found = await promotion.findRecord(client, until);
+    const rehearsal = dryRun ? await findRehearsal(options, client, options.clusterId) : undefined;
+    const found = rehearsal ?? (await promotion.findRecord(client, until));
     const recorded = found?.opening.kind === 'rehearsing' ? undefined : found;
     if (recorded === undefined && promotion.request === FINISH_REQUEST)
       throw new SyncerError('PROMOTE_CALLED_OFF', 'the promotion has been taken back');

@@ -28,6 +28,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { localRehearsal } from './local-record.ts';
 import { RehearsalMarker } from './marker.ts';
+import { isRolledBack } from './standby-keys.ts';
 
 const STANDBY_ONLY = z.object({ format: z.literal(STANDBY_ONLY_FORMAT_VERSION) });
 /** What an operator puts into the checkpoint's key to promote without etcd-syncer. */
@@ -67,10 +68,10 @@ export async function findRehearsal(
   sourceId: bigint,
 ): Promise<RehearsalCheckpoint | undefined> {
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), sourceId);
-  const { checkpoint, standbyId, isSealed } = await readKey(client, key);
+  const local = await localRehearsal(config.dataDir).read();
+  const { checkpoint, standbyId, isSealed } = await readKey(client, key, local?.checkpoint);
   if (checkpoint !== undefined || isSealed)
     return isRehearsing(checkpoint) ? checkpoint : undefined;
-  const local = await localRehearsal(config.dataDir).read();
   return local?.standbyId === standbyId ? local.checkpoint : undefined;
 }
 
@@ -78,7 +79,7 @@ export async function findRehearsal(
 export async function readEvidence(standby: PromotedStandby): Promise<StandbyEvidence | undefined> {
   const { context, client } = standby;
   const { opening, clusterId } = standby.checkpoint;
-  const found = await readKey(client, keyOf(standby));
+  const found = await readKey(client, keyOf(standby), standby.checkpoint);
   const undo = {
     kind: 'undo',
     undoes: opening.kind === 'rehearsing' ? 'rehearsal' : 'promotion',
@@ -136,12 +137,22 @@ function compare(stored: Opening, expected: Opening): UndoEvidence['mark'] {
   return stored.kind === 'rehearsing' ? 'other-rehearsal' : 'other-promotion';
 }
 
-async function readKey(client: EtcdClient, key: ByteString): Promise<CheckpointKey> {
+async function readKey(
+  client: EtcdClient,
+  key: ByteString,
+  known: Checkpoint | undefined,
+): Promise<CheckpointKey> {
   const { header, kvs } = await client.range({ key: fromByteString(key) });
   const value = Buffer.from(kvs[0]?.value ?? EMPTY_BYTES);
+  let checkpoint = tryDecodeCheckpoint(value);
+  if (checkpoint !== undefined && isRehearsing(known)) {
+    const isMarked = !checkpoint.opening && (await new RehearsalMarker(client, key).exists());
+    if (checkpoint.clusterId !== known.clusterId || isRolledBack(checkpoint, known, isMarked))
+      checkpoint = undefined;
+  }
   return {
     standbyId: toId(header?.cluster_id),
-    checkpoint: tryDecodeCheckpoint(value),
+    checkpoint,
     modRevision: toNumber(kvs[0]?.mod_revision),
     isSealed: decodeJson(STANDBY_ONLY, value) !== undefined || value.includes(MANUAL_PROMOTION),
   };

@@ -24,6 +24,10 @@ export class RehearsalMarker {
     await this.#client.leaseGrant(this.id, ttlOf(startedMs));
   }
 
+  async exists(): Promise<boolean> {
+    return (await leaseTimes(this.#client, this.id)).granted > 0;
+  }
+
   /** Says whether it marks the rehearsal that began then; undefined if it does not exist. */
   async compare(startedMs: number): Promise<'same' | 'other-rehearsal' | undefined> {
     const { granted } = await leaseTimes(this.#client, this.id);

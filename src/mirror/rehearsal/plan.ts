@@ -124,14 +124,14 @@ async function findOwn(
 ): Promise<OpenedCheckpoint | undefined> {
   const { config } = context;
   const [sourceId, filter] = [await config.dataDir.clusterId(), filterHash(keyFilterOf(config))];
+  const recorded =
+    sourceId === undefined ? undefined : await findRehearsal(context, client, sourceId);
+  if (recorded !== undefined && (recorded.filter ?? filter) === filter) return recorded;
   const [own, another] = checkpoints.filter(
     each => (sourceId ?? each.clusterId) === each.clusterId && (each.filter ?? filter) === filter,
   );
   if (own !== undefined && another === undefined)
     return own.opening === undefined ? undefined : (own as OpenedCheckpoint);
-  const recorded =
-    sourceId === undefined ? undefined : await findRehearsal(context, client, sourceId);
-  if (recorded !== undefined && (recorded.filter ?? filter) === filter) return recorded;
   if (own === undefined) refuseReplacedDestination(client, clusterId);
   const text = `the destination has ${own ? 'several checkpoints' : 'no readable checkpoint'} for these options: pass the --config and --data-dir of \`run\`, and finish any \`promote --standby-only\``;
   throw new SyncerError('DEST_CHECKPOINT_LOST', text);

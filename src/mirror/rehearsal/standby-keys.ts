@@ -30,12 +30,15 @@ import {
   tryDecodeLearnerRecord,
 } from '../ha/learner-record.ts';
 import type { LocalRehearsal } from './local-record.ts';
+import { RehearsalMarker } from './marker.ts';
 import { REHEARSAL_RECORD, type RehearsalRecord, rehearsalKey } from './record.ts';
 
 /** etcd-syncer's keys at the standby. Each is undefined if it is missing or malformed. */
 export interface FoundKeys {
   readonly standbyId: bigint;
   readonly checkpoint?: Checkpoint | undefined;
+  /** True if a rehearsal's marker exists although the checkpoint has no opening. */
+  readonly isMarked?: boolean | undefined;
   readonly record?: RehearsalRecord | undefined;
   readonly active?: InstanceIdentity | undefined;
   readonly learner?: LearnerRecord | undefined;
@@ -55,16 +58,19 @@ export function reconcile(
     learner: found.learner ?? known?.learner,
   };
   if (checkpoint === undefined) return known && { ...known, ...election };
-  if (known !== undefined && isRolledBack(checkpoint, known.checkpoint)) return known;
+  if (known !== undefined && isRolledBack(checkpoint, known.checkpoint, found.isMarked))
+    return known;
   if (!isRehearsing(checkpoint)) return undefined;
   const started_ms = checkpoint.opening.atMs;
   const record = [found.record, known?.record].find(each => each?.started_ms === started_ms);
   return { standbyId, checkpoint, record: record ?? { started_ms }, ...election };
 }
 
-function isRolledBack(found: Checkpoint, known: Checkpoint): boolean {
+/** True if a test has put back a checkpoint from before the rehearsal, as from a dump of all keys. */
+export function isRolledBack(found: Checkpoint, known: Checkpoint, isMarked = false): boolean {
   const isComparable = found.history === known.history && found.source === known.source;
-  return isComparable && found.opening?.kind !== 'promoted' && found.index < known.index;
+  if (!isComparable || found.opening?.kind === 'promoted') return false;
+  return found.index < known.index || (found.index === known.index && isMarked);
 }
 
 /** Reads one pair's keys at a standby whose clients may have done anything to them. */
@@ -97,6 +103,10 @@ export class StandbyKeys {
     return {
       standbyId,
       checkpoint: checkpoint?.clusterId === this.#sourceId ? checkpoint : undefined,
+      isMarked:
+        checkpoint &&
+        !checkpoint.opening &&
+        (await new RehearsalMarker(this.#client, keys.checkpoint).exists()),
       record: record && decodeJson(REHEARSAL_RECORD, record),
       active: active && tryDecodeInstance(active),
       learner: learner && tryDecodeLearnerRecord(learner, standbyId),

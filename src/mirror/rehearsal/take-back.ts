@@ -76,6 +76,7 @@ async function findRecord(standby: PromotedStandby): Promise<RehearsalRecord | u
 export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Promise<void> {
   const { client, checkpoint } = standby;
   const isRehearsal = checkpoint.opening.kind === 'rehearsing';
+  await standby.context.config.dataDir.ballast.release();
   if (isRehearsal) await makeRoom(standby);
   for (let { confirmedId } = standby; ; standby.signal.throwIfAborted()) {
     const found = await passGuard({ ...standby, confirmedId });

@@ -7,6 +7,7 @@ import { destinationCluster } from '../../clusters/cluster.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
+import { MIN_BALLAST_BYTES } from '../../storage/data-dir/ballast.ts';
 import { type LocalRehearsal, localRehearsal } from './local-record.ts';
 import { type RehearsalRecord, readRehearsal, statusOf } from './record.ts';
 import { type FoundKeys, reconcile, StandbyKeys } from './standby-keys.ts';
@@ -58,6 +59,10 @@ export class RehearsalTracker {
   start(): AsyncDisposable {
     const polling = startRepeating(async signal => {
       await this.refresh();
+      await this.#update(async () => {
+        if (this.#current)
+          await this.#context.config.dataDir.ballast.keep(MIN_BALLAST_BYTES, signal);
+      });
       // It rejects only when the signal is aborted.
       if (this.blocker) await pause(RETRY_MS, signal).catch(() => undefined);
     }, POLL_MS);
@@ -171,6 +176,7 @@ export class RehearsalTracker {
     this.#current = next;
     if (next !== undefined) return await file.writeIfChanged(next);
     this.#disconnect();
+    await this.#context.config.dataDir.ballast.release();
     await file.remove();
   }
 
