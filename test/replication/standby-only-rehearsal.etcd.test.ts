@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { freePort } from '../kit/ports.ts';
-import { Program } from '../kit/program.ts';
+import { outputOf, Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { isRehearsing, REHEARSE, revisionOf, run, startPair, UNDO } from './rehearsal-kit.ts';
 
@@ -96,6 +96,14 @@ async function idOf(cluster: EtcdCluster): Promise<string> {
   return JSON.parse(list).header.cluster_id;
 }
 
+/** Expects a refusal, and tries the command that it suggests. */
+async function followAdvice(args: readonly string[]): Promise<void> {
+  await using refused = new Program(args);
+  expect(await refused.exited()).toBe(3);
+  const [, advice = ''] = /`etcd-syncer (promote [^`]+)`/.exec(refused.stdout) ?? [];
+  await outputOf([...advice.split(' '), '--dry-run']);
+}
+
 for (const [mode, cases] of Object.entries(CASES)) {
   test.each(Object.entries(cases))(
     `${mode}: %s`,
@@ -127,6 +135,8 @@ for (const [mode, cases] of Object.entries(CASES)) {
         ...(needsSourceId ? [`--cluster-id=${sourceId}`] : []),
       ];
       expect(await promoteAlone(...consent, '--dry-run')).toMatchObject({ ready: true });
+      if (needsSourceId)
+        await followAdvice([...FAIL_OVER, '--standby-only', `--cluster-id=${sourceId}`, ...target]);
       expect(await promoteAlone(...consent)).toMatchObject({ cluster_id: sourceId });
 
       await until(() => standby.etcdctl(['put', 'new'], LARGE_VALUE).then(Boolean), 'a write');

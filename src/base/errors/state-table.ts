@@ -22,6 +22,8 @@ export type Row<Form extends CommandForm = never> = {
   readonly instead?: readonly CommandForm[];
 } & { readonly [F in Form]: Cell } & { readonly [F in CommandForm]?: Cell };
 
+type Names = Readonly<Record<string, string | undefined>>;
+
 export function refuse(code: ErrorCode, reason?: string, instead?: CommandForm[]): Refusal {
   return { code, reason, instead };
 }
@@ -30,22 +32,24 @@ export function alternativesTo(refusal: Refusal, row: Row): readonly CommandForm
   return refusal.instead ?? row.instead ?? [];
 }
 
-/** Returns undefined unless the row refuses the command. The advice quotes the cells that it suggests. */
-export function refusalIn(
-  row: Row,
-  form: CommandForm,
-  names: Readonly<Record<string, string | undefined>> = {},
-): SyncerError | undefined {
+/**
+ * Returns undefined unless the row refuses the command. The advice quotes the cells that it suggests.
+ *
+ * @param names replace words in braces, and suggested commands that need more flags
+ */
+export function refusalIn(row: Row, form: CommandForm, names: Names = {}): SyncerError | undefined {
   const cell = row[form];
   if (typeof cell !== 'object') return undefined;
   const { code, reason = row.reason } = cell;
   const text = reason.replace(/{(.+?)}/g, (_, words: string) => names[words] ?? words);
-  const advice = alternativesTo(cell, row).map(each => `\`etcd-syncer ${each}\` ${row[each]}`);
+  const advice = alternativesTo(cell, row).map(
+    each => `\`etcd-syncer ${names[each] ?? each}\` ${row[each]}`,
+  );
   return new SyncerError(code, `${text}: ${advice.join('; ') || 'see `etcd-syncer status`'}`);
 }
 
 /** Throws if the row refuses the command. */
-export function admitIn(row: Row, form: CommandForm): void {
-  const refusal = refusalIn(row, form);
+export function admitIn(row: Row, form: CommandForm, names?: Names): void {
+  const refusal = refusalIn(row, form, names);
   if (refusal !== undefined) throw refusal;
 }

@@ -55,3 +55,8 @@ export function promotionForm(flags: {
   if (flags.rehearsal) return 'promote --rehearsal';
   return flags.acceptLoss ? FAIL_OVER : 'promote';
 }
+
+/** Keeps the operator's --cluster-id in the command that a refusal of --standby-only suggests. */
+export function keepingClusterId(id: bigint | undefined): Readonly<Record<string, string>> {
+  return id ? { [STANDBY_AS_IT_IS]: `${STANDBY_AS_IT_IS} --cluster-id=${id.toString(16)}` } : {};
+}

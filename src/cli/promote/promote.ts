@@ -160,7 +160,7 @@ export function promoteCommand(parent: Command): void {
     )
     .option(
       '--cluster-id <hex>',
-      "with --standby-only in mirror mode: the source's cluster ID, if the destination has several sources or no readable checkpoint. With --undo, or a failover during a rehearsal: the standby's, to confirm. With --confirm-primary: the other cluster's, if it is unknown",
+      "with --standby-only: the source's cluster ID, if the destination has several sources or no readable record of one. With --undo, or a failover during a rehearsal: the standby's, to confirm. With --confirm-primary: the other cluster's, if it is unknown",
       parseClusterId,
     )
     .option(

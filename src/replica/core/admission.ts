@@ -29,11 +29,13 @@ export function findRefusal(state: State, request: OperatorRequest): SyncerError
     ...(other && namesOf(other)),
     'a rehearsal or promotion': undo && `a ${undo.kind}`,
   };
-  const refusals = rowsOf(state).map(row => refusalIn(row, FORMS[request], names));
+  const rows = rowsOf(state);
   // During a rollback, a promotion also depends on the direction that keeps running.
   if (switchover?.step === 'rolling-back' && (request === 'promote' || request === 'fail-over'))
-    refusals.push(findRefusal({ ...state, switchover: undefined }, request));
-  return refusals.find(Boolean);
+    rows.push(...rowsOf({ ...state, switchover: undefined }));
+  const form = FORMS[request];
+  const refusing = rows.find(row => typeof row[form] === 'object');
+  return refusing && refusalIn(refusing, form, names);
 }
 
 function stateOf(state: State): StateName {
@@ -49,7 +51,7 @@ function stateOf(state: State): StateName {
 }
 
 /** The first row that refuses a request gives the reason. */
-function rowsOf(state: State): readonly Row[] {
+function rowsOf(state: State): Row[] {
   const { phase, session, planning, promotion, switchover, failback, undo, otherActive } = state;
   const name = stateOf(state);
   const isSuspended = switchover?.rollback === 'suspended' && failback === undefined;

@@ -104,7 +104,7 @@ const PROMOTION_RUNNING: State = { ...PROMOTING, failback: refuse('FAILBACK_REFU
 
 const PROMOTED: State = {
   ...CONNECTING,
-  reason: 'the standby has already been promoted and has its own leader',
+  reason: 'the standby has been promoted already, and has its own leader',
   instead: ['failback'],
   run: 'waits for a failback, with --after-promote',
   ...promotions(refuse('STANDBY_REMOVED', undefined, [])),

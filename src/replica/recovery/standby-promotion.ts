@@ -1,6 +1,6 @@
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { admitIn } from '../../base/errors/state-table.ts';
-import { STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../base/model/commands.ts';
+import { keepingClusterId, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../base/model/commands.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { WOULD_FREE_QUOTA } from '../../clusters/free-quota.ts';
@@ -307,7 +307,8 @@ export class ReplicaStandbyPromotion {
     const { real, remaining, responding } = survey;
     if (remaining.length > real.length) await this.#requireUnserved(survey, undefined, signal);
     const state = STATES[remaining.length > 0 ? 'undoing: fencing' : 'rehearsing'];
-    admitIn(state, this.#options.acceptIncomplete ? STANDBY_AS_IT_IS : STANDBY_ONLY);
+    const { acceptIncomplete, clusterId } = this.#options;
+    admitIn(state, acceptIncomplete ? STANDBY_AS_IT_IS : STANDBY_ONLY, keepingClusterId(clusterId));
     this.#hasOwnData = true;
     this.#warnings.add(`${OWN_WRITES}: restart all clients that cache the source's revisions`);
     this.#warnings.add(EXTENDED_LEASES);

@@ -93,9 +93,8 @@ export class StandbyOnlyPromotion {
     const { opening, learnerId, index = 0 } = checkpoint ?? {};
     const { facts } = this.#readiness;
     const error = this.#error;
-    const { acceptIncomplete = false } = this.#options;
     const verdict = evaluateStandby(
-      { ...this.#found, checkpoint, stage, acceptIncomplete },
+      { ...this.#found, ...this.#options, checkpoint, stage },
       facts,
       this.#request,
     );

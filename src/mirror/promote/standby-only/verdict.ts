@@ -1,5 +1,5 @@
 import { refusalIn } from '../../../base/errors/state-table.ts';
-import { STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../../base/model/commands.ts';
+import { keepingClusterId, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../../base/model/commands.ts';
 import { formatCountOf } from '../../../base/util/units.ts';
 import type { Stage } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
@@ -17,7 +17,9 @@ import { evaluatePromotion } from '../verdict.ts';
 export interface StandbyFacts {
   readonly checkpoint: Checkpoint | undefined;
   readonly stage: Stage;
-  readonly acceptIncomplete: boolean;
+  /** These two are the operator's flags. */
+  readonly acceptIncomplete?: boolean;
+  readonly clusterId?: bigint;
   /** True if the prefix options are those that the destination was written with. */
   readonly knowsKeys: boolean;
   readonly leases: number;
@@ -39,6 +41,7 @@ function* blockers(standby: StandbyFacts): Generator<PromotionIssue> {
   const { checkpoint, stage, acceptIncomplete } = standby;
   const form = acceptIncomplete ? STANDBY_AS_IT_IS : STANDBY_ONLY;
   const refusal = refusalIn(STATES[stage], form, {
+    ...keepingClusterId(standby.clusterId),
     SUCCESSOR: checkpoint?.successor?.toString(16),
   });
   if (refusal !== undefined) yield { code: refusal.code, text: refusal.message };
