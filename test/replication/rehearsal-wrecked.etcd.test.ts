@@ -1,0 +1,191 @@
+// @module-tag ci
+
+import { readdirSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { binariesFor } from '../kit/binaries.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { readContents, settledDifferences } from '../kit/compare.ts';
+import { longTest } from '../kit/long.ts';
+import { freePortRange } from '../kit/ports.ts';
+import {
+  isRehearsing,
+  REHEARSE,
+  revisionOf,
+  run,
+  startPair,
+  UNDO,
+  untilReceived,
+} from './rehearsal-kit.ts';
+
+type Mirror = Awaited<ReturnType<typeof startPair>>;
+
+const FAIL_OVER = ['promote', '--accept-loss'];
+const SMALL = { flags: ['--quota-backend-bytes=6000000'] };
+
+/** Starts a rehearsal with a backlog. */
+async function rehearse({ source, syncer, command }: Mirror): Promise<void> {
+  await run(source, 'put app/a source', 'put app/b source');
+  syncer.start();
+  await syncer.caughtUp();
+  await command(REHEARSE);
+  await syncer.until(isRehearsing);
+  await run(source, 'put app/late source');
+  await untilReceived(syncer, source);
+}
+
+async function fillQuota(standby: EtcdCluster, prefix: string): Promise<void> {
+  const fill = async (): Promise<void> => {
+    for (let i = 0; i < 100; i += 1) await standby.etcdctl(['put', prefix + i], 'x'.repeat(1e6));
+  };
+  await expect(fill()).rejects.toThrow('space exceeded');
+}
+
+async function deleteAll(standby: EtcdCluster): Promise<void> {
+  await standby.etcdctl(['del', '', '--prefix']);
+  await run(standby, `compact ${await revisionOf(standby)}`);
+}
+
+async function overwriteAll(standby: EtcdCluster): Promise<void> {
+  const keys = await standby.etcdctl(['get', '', '--prefix', '--keys-only']);
+  for (const key of keys.trim().split(/\n+/)) await run(standby, `put ${key} test`);
+}
+
+async function leasesOf(standby: EtcdCluster): Promise<string[]> {
+  return (await standby.etcdctl(['lease', 'list'])).trim().split('\n').slice(1);
+}
+
+async function hasMarker(standby: EtcdCluster): Promise<boolean> {
+  const times = (await leasesOf(standby)).map(id => standby.etcdctl(['lease', 'timetolive', id]));
+  return (await Promise.all(times)).some(text => /TTL\(\d{10}s/.test(text));
+}
+
+async function untilAnswer({ syncer }: Mirror, answer: 'yes' | 'no'): Promise<void> {
+  await syncer.until(({ failover }) => failover?.answer === answer);
+}
+
+function copiesOf({ syncer }: Mirror): string[] {
+  return readdirSync(syncer.dataDir).filter(name => name.startsWith('failback-'));
+}
+
+async function failOverWrecked(
+  service: string,
+  wreck: (standby: EtcdCluster) => Promise<void>,
+  flags: readonly string[] = [],
+): Promise<void> {
+  await using mirror = await startPair(flags, 1, SMALL);
+  const { source, standby, syncer, command } = mirror;
+  await rehearse(mirror);
+  const expected = await readContents(source.endpoints);
+  await wreck(standby);
+  await run(
+    standby,
+    'user add tester:pw',
+    `member add extra --learner --peer-urls=http://127.0.0.1:${await freePortRange(1)}`,
+  );
+  await fillQuota(standby, 'load/');
+  await source.members[0]?.stop('SIGKILL');
+  if (service !== 'running') await syncer.kill();
+  if (service === 'restarted') syncer.start();
+  if (service !== 'stopped') await untilAnswer(mirror, 'yes');
+
+  expect(await command([...FAIL_OVER, '--dry-run'])).toContain('defragmented');
+  expect(await hasMarker(standby)).toBe(true);
+  await command(FAIL_OVER);
+  expect(await readContents(standby.endpoints)).toEqual(expected);
+  expect(await standby.etcdctl(['user', 'list'])).toBe('');
+  expect(await hasMarker(standby)).toBe(false);
+  expect(copiesOf(mirror)).toHaveLength(1);
+  await run(standby, 'put new 1');
+}
+
+describe('after the test has wrecked the standby', { retry: 0 }, () => {
+  test("a failover has the source's data", () => failOverWrecked('running', deleteAll));
+
+  longTest.each([
+    { service: 'restarted', flags: [] },
+    { service: 'stopped', flags: [] },
+    { service: 'running', flags: ['--ha'] },
+    { service: 'restarted', flags: ['--ha'] },
+    { service: 'stopped', flags: ['--ha'] },
+  ])('a failover works with the service $service $flags', ({ service, flags }) =>
+    failOverWrecked(service, overwriteAll, flags),
+  );
+
+  longTest.each(['3.4', '3.6'] as const)('an undo frees all three members of %s', async version => {
+    const programs = await binariesFor(version);
+    await using mirror = await startPair([], 1, { ...SMALL, programs, size: 3 });
+    const { source, standby, command } = mirror;
+    await rehearse(mirror);
+    await overwriteAll(standby);
+    await fillQuota(standby, 'load/');
+    expect(await command(UNDO)).toMatch(/Saved \d+ changes.*has caught up/s);
+    expect(await settledDifferences(source, standby)).toEqual([]);
+    expect(await standby.etcdctl(['alarm', 'list'])).toBe('');
+  });
+
+  longTest.each([{ args: UNDO }, { args: FAIL_OVER }])(
+    'without keys and leases, $args needs the cluster ID',
+    async ({ args }) => {
+      await using mirror = await startPair();
+      const { standby, start, command } = mirror;
+      await rehearse(mirror);
+      await deleteAll(standby);
+      for (const id of await leasesOf(standby)) await run(standby, `lease revoke ${id}`);
+      await untilAnswer(mirror, 'no');
+      const dryRun = await command([...FAIL_OVER, '--dry-run'], 3);
+      const [confirmation = 'a flag'] = /--cluster-id=\w+/.exec(dryRun) ?? [];
+      for (const refused of [args, [...args, '--cluster-id=1']]) {
+        const program = start(refused);
+        expect(await program.exited()).not.toBe(0);
+        expect(program.stdout + program.stderr).toContain(confirmation);
+      }
+      expect(await standby.etcdctl(['get', '', '--prefix'])).toBe('');
+      await command([...args, confirmation]);
+      expect(await standby.etcdctl(['get', 'app/late'])).toContain('source');
+    },
+  );
+
+  longTest('a checkpoint from before the rehearsal does not end it', async () => {
+    await using mirror = await startPair();
+    const { source, standby, syncer, command } = mirror;
+    await run(source, 'put a source');
+    syncer.start();
+    await syncer.caughtUp();
+    const [key = '', value] = (await standby.etcdctl(['get', '--prefix', '__etcd'])).split('\n');
+    await command(REHEARSE);
+    await run(standby, 'put a test');
+    await standby.etcdctl(['put', key], value);
+    expect(await command([...UNDO, '--dry-run'])).toContain('for a rehearsal');
+    await command(FAIL_OVER);
+    expect(await standby.etcdctl(['get', 'a'])).toBe('a\nsource\n');
+  });
+
+  longTest("another writer's keys are left to the operator", async () => {
+    await using mirror = await startPair(['--prefix=app/'], 1, SMALL);
+    const { standby, command } = mirror;
+    await rehearse(mirror);
+    await fillQuota(standby, 'tenant/');
+    await untilAnswer(mirror, 'no');
+    for (const args of [UNDO, [...FAIL_OVER, '--dry-run'], FAIL_OVER])
+      expect(await command(args, 3)).toContain('alarm disarm');
+    expect(copiesOf(mirror)).toEqual([]);
+
+    await run(standby, 'del tenant/1 tenant0');
+    await untilAnswer(mirror, 'yes');
+    await command(FAIL_OVER);
+    const keys = await standby.etcdctl(['get', 'a', '--from-key', '--keys-only']);
+    expect(keys.trim().split(/\n+/)).toEqual(['app/a', 'app/b', 'app/late', 'tenant/0']);
+  });
+
+  longTest('an old data directory cannot discard what --standby-only has promoted', async () => {
+    await using mirror = await startPair();
+    const { standby, syncer, command } = mirror;
+    await rehearse(mirror);
+    await syncer.kill();
+    await command([...FAIL_OVER, '--standby-only', '--accept-incomplete']);
+    await run(standby, 'put app/a production', 'del --prefix __etcd_syncer__/');
+    expect(await command(UNDO, 2)).toContain('does not prove');
+    expect(await command(FAIL_OVER, 3)).toContain('does not prove');
+    expect(await standby.etcdctl(['get', 'app/a'])).toContain('production');
+  });
+});
