@@ -1,7 +1,7 @@
 import * as z from 'zod';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
 import { decodeJson, NATURAL } from '../../base/util/stored-json.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { AuditMark, Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 
@@ -18,12 +18,19 @@ const RECORD = z.object({
   history: NATURAL.optional(),
   /** Keys that were put after this revision of the standby may be the test's. */
   revision: NATURAL,
+  /** The checkpoint's version after the undo, if that may have kept such keys; otherwise 0. */
+  version: NATURAL,
   /** What was added during the rehearsal and not removed: see `digestOf`. */
   auth: z.array(z.string()),
   leases: LEASE_IDS,
 });
 
 export type LeftoverRecord = Omit<z.infer<typeof RECORD>, 'format'>;
+
+/** True if no leftover key is older than the mark. The first claim after an undo sets one unexamined. */
+export function isCleanAt(mark: AuditMark | undefined, record: LeftoverRecord): mark is AuditMark {
+  return mark !== undefined && mark.version > record.version;
+}
 
 /** The key CHECKPOINT/leftovers, which exists from a rehearsal's end until `promote --confirm-cleanup`. */
 export class LeftoverStore {
@@ -48,7 +55,7 @@ export class LeftoverStore {
       [...new Set([...record[kind], ...earlier[kind]])].slice(0, MAX_ITEMS);
     const merged = {
       format: FORMAT,
-      history: record.history,
+      ...record,
       revision: Math.min(record.revision, earlier.revision),
       auth: union('auth'),
       leases: union('leases'),

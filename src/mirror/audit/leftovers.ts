@@ -1,6 +1,5 @@
 import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
-import { FROM_KEY } from '../../base/model/ranges.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
@@ -13,7 +12,7 @@ import type { Change } from '../../old-source/change.ts';
 import type { LeftoverStatus } from '../../server/status/fields/cleanup-status.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
 import { describeItem, digestOf, itemsOf, readAuthStore } from './auth-items.ts';
-import { type LeftoverRecord, LeftoverStore } from './leftover-record.ts';
+import { isCleanAt, type LeftoverRecord, LeftoverStore } from './leftover-record.ts';
 import { type CheckpointAccess, writerOf } from './marks.ts';
 import type { States } from './suspects.ts';
 
@@ -37,7 +36,7 @@ export interface LeftoverOptions extends CheckpointAccess {
 export class Leftovers {
   /** True while there may be keys that `add` was not given. */
   needsScan: boolean;
-  /** All keys, if the login may read them. */
+  /** All keys, if the login still has the root role. */
   readonly prefixes: readonly ByteString[];
   status: LeftoverStatus | undefined;
   readonly #options: LeftoverOptions;
@@ -56,11 +55,8 @@ export class Leftovers {
     const { client, checkpointKey, filter } = options;
     const record = await new LeftoverStore(client, checkpointKey).read(checkpoint);
     if (record === undefined) return undefined;
-    const first = fromByteString(FROM_KEY);
-    const all = await unlessDenied(
-      client.range({ key: first, range_end: first, count_only: true }),
-    );
-    return new Leftovers(options, record, checkpoint, all ? ALL_KEYS : filter.destinationPrefixes);
+    const all = await unlessDenied(client.requireRoot().then(() => ALL_KEYS));
+    return new Leftovers(options, record, checkpoint, all ?? filter.destinationPrefixes);
   }
 
   private constructor(
@@ -74,7 +70,7 @@ export class Leftovers {
     this.#skipsAuth = skipsAuth;
     this.#leases = record.leases.map(BigInt);
     this.prefixes = prefixes;
-    this.needsScan = !audited?.revision;
+    this.needsScan = !isCleanAt(audited, record);
   }
 
   /** While this is true, the checkpoint must not say that the writes so far have been examined. */

@@ -5,7 +5,7 @@ import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { describeLeftovers } from '../../server/status/fields/cleanup-status.ts';
 import { ForeignWrites } from '../audit/foreign-writes.ts';
-import { LeftoverStore } from '../audit/leftover-record.ts';
+import { isCleanAt, LeftoverStore } from '../audit/leftover-record.ts';
 import { type LeftoverOptions, Leftovers } from '../audit/leftovers.ts';
 import { type CheckpointAccess, hasOtherWrites, readMarks } from '../audit/marks.ts';
 
@@ -25,7 +25,7 @@ export async function checkLeftovers(options: LeftoverOptions): Promise<string |
     if (checkpoint === undefined || checkpoint.opening || checkpoint.seeding) return;
     leftovers = await Leftovers.open({ ...options, signal }, checkpoint);
     if (leftovers === undefined) return;
-    if (checkpoint.audited?.revision) {
+    if (checkpoint.audited && !leftovers.needsScan) {
       using writes = new ForeignWrites(client, leftovers.prefixes);
       const [{ current }, add] = [await readMarks(options), leftovers.add.bind(leftovers)];
       if (!(await writes.between(checkpoint.audited, current, add, signal)))
@@ -51,6 +51,6 @@ export async function suspectLeftovers(
   if (record === undefined) return [];
   const { audited } = checkpoint ?? {};
   const isAudited =
-    audited?.revision && !hasOtherWrites(audited, (await readMarks(access)).current);
+    isCleanAt(audited, record) && !hasOtherWrites(audited, (await readMarks(access)).current);
   return isAudited && record.auth.length === 0 ? [] : [UNKNOWN];
 }

@@ -6,13 +6,14 @@ import { inParallel } from '../../base/util/in-parallel.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { readHeader } from '../../etcd/client/header.ts';
-import { toNumber } from '../../etcd/client/int64.ts';
+import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { leaseIds, leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { CONFIRM_CLEANUP, listNames } from '../../server/status/fields/cleanup-status.ts';
 import { type AuthItem, describeItem, digestOf, readAuthStore } from '../audit/auth-items.ts';
 import { LeftoverStore } from '../audit/leftover-record.ts';
 import { ALL_KEYS, findKeys, summarize } from '../audit/leftovers.ts';
+import { readMarks } from '../audit/marks.ts';
 import { type Ownership, ownershipOf } from '../writer/ownership.ts';
 import { addedSince, type Baseline, removableSince } from './baseline.ts';
 import { keyOf, type PromotedStandby } from './evidence.ts';
@@ -65,9 +66,11 @@ export class Cleanup {
       await revokeLease(client, id);
     });
     if (!this.#isRehearsal) return;
+    const { current } = await readMarks({ client, checkpointKey: this.#key });
     await new LeftoverStore(client, this.#key).add({
       history: checkpoint.history,
       revision: await this.#openRevision(),
+      version: this.#ownership.leases ? 0 : current.version + 1,
       auth: auth.kept.map(digestOf),
       leases: leases.kept.map(String),
     });
@@ -132,7 +135,7 @@ export class Cleanup {
     const added = (await leaseIds(client)).filter(id => !known.has(id));
     await inParallel(added, REQUESTS_IN_FLIGHT, async id => {
       const keys = await leaseKeys(client, id);
-      const isTests = keys?.length === 0 ? isDedicated : keys?.every(key => this.#owns(key));
+      const isTests = keys?.length === 0 ? isDedicated : keys?.every(key => this.#owns(key, id));
       sorted[isTests ? 'removed' : 'kept'].push(id);
     });
     return sorted;
@@ -144,14 +147,16 @@ export class Cleanup {
     const filter = this.#filter;
     const opened = await this.#openRevision();
     return await findKeys(this.#standby.client, ALL_KEYS, (key, found) => {
-      if (this.#owns(key) || key.startsWith(filter.checkpointPrefix)) return false;
+      if (this.#owns(key, toBigInt(found.lease)) || key.startsWith(filter.checkpointPrefix))
+        return false;
       return toNumber(filter.isTarget(key) ? found.create_revision : found.mod_revision) > opened;
     });
   }
 
   /** In a registry, services may register at the destination under the pair's prefixes. */
-  #owns(key: ByteString): boolean {
-    return this.#ownership.keys && !this.#filter.sharesKeys && this.#filter.isTarget(key);
+  #owns(key: ByteString, lease: bigint): boolean {
+    const isRegistration = this.#filter.sharesKeys && lease !== 0n;
+    return this.#ownership.keys && !isRegistration && this.#filter.isTarget(key);
   }
 
   /** Returns false if etcd refuses, which must not stop a failover. */
