@@ -11,7 +11,7 @@ import type { ModeStatus } from '../server/status/build-status.ts';
 import { blockedBy, type FailoverStatus } from '../server/status/fields/failover-status.ts';
 import type { Phase } from '../server/status/fields/phase.ts';
 import { NO_TRAFFIC, type Traffic } from '../server/status/history.ts';
-import { admit } from './admission.ts';
+import { type AdmissionFacts, admit, findRefusal } from './admission.ts';
 import { Direction } from './direction.ts';
 import { FailoverReadiness } from './failover-readiness.ts';
 import { oldSourceOfMirror } from './find-old-source.ts';
@@ -77,6 +77,7 @@ export class MirrorMode implements Mode {
       stepDownRoute(() => this.#stepDown()),
     ];
     const repair = repairRoute(
+      () => findRefusal(this.#loop.role, 'check --repair', this.#admissionFacts),
       () => this.#instance.pipeline,
       () => this.#instance.checks?.noteRepair(),
     );
@@ -171,12 +172,16 @@ export class MirrorMode implements Mode {
   }
 
   #admit(request: Parameters<typeof admit>[1]): ReturnType<typeof admit> {
+    return admit(this.#loop.role, request, this.#admissionFacts);
+  }
+
+  get #admissionFacts(): AdmissionFacts {
     const { pipeline, election } = this.#instance;
     const isOpen = pipeline?.endSignal.aborted === false;
-    return admit(this.#loop.role, request, {
+    return {
       pipeline: pipeline?.isWriting ? 'writing' : isOpen ? 'open' : 'none',
       ha: election?.status,
-    });
+    };
   }
 
   /** The role, if this instance would run a failover but is not writing to the standby. */

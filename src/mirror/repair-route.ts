@@ -40,13 +40,19 @@ export interface RepairResponse {
  * carries only keys and names. The correct values come from etcd-syncer's local copy of the
  * source's data.
  */
-export function repairRoute(pipeline: () => Pipeline | undefined, onRepaired: () => void): Route {
+export function repairRoute(
+  findRefusal: () => SyncerError | undefined,
+  pipeline: () => Pipeline | undefined,
+  onRepaired: () => void,
+): Route {
   return {
     method: 'POST',
     path: REPAIR_PATH,
     access: 'operator',
     handle: async (request, response) => {
       const { clusterId, ...wanted } = parseRepair(await readJson(request, MAX_BODY_BYTES));
+      const refusal = findRefusal();
+      if (refusal !== undefined) throw refusal;
       const current = pipeline();
       const reason = refusalReason(current, clusterId);
       if (current === undefined || reason !== undefined) {

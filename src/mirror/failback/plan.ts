@@ -146,5 +146,3 @@ export function timeOf(checkpoint: Checkpoint | undefined): number {
 function nameOf({ clusterId }: { readonly clusterId: bigint }): string {
   return `cluster ${clusterId.toString(16)}`;
 }
-
-export { FAILBACK_WRITER };
