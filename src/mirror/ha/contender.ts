@@ -405,7 +405,7 @@ export class Contender<Data> {
 
   /**
    * A test has disabled the standby, which must not stop the pair from receiving. The instance that
-   * was elected last stays active. If it is gone, another may act only for a failover, which frees a
+   * has been receiving stays active. If it is gone, another may act only for a failover, which frees a
    * full standby.
    */
   async #withoutElection(
@@ -413,14 +413,15 @@ export class Contender<Data> {
     options: LeadershipOptions,
   ): Promise<Leadership | undefined> {
     const { fallback, isPromotionWaiting } = this.#options;
-    const [last, active] = [fallback?.lastElected, await fallback?.findActive(false)];
+    const active = await fallback?.findActive(false);
+    const { receiver, lastElected } = fallback ?? {};
     this.#recordLeader(active);
     if (active !== undefined) {
       this.#followLeader(active, follower);
       return undefined;
     }
-    if (isPromotionWaiting() || (last !== undefined && isSameInstance(last, this.self)))
-      return Leadership.lapsed(options, last ?? this.self);
+    if (isPromotionWaiting() || (receiver !== undefined && isSameInstance(receiver, this.self)))
+      return Leadership.lapsed(options, lastElected ?? this.self);
     this.#isStranded = true;
     this.#notify('halted');
     return undefined;

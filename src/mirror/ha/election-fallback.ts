@@ -6,6 +6,8 @@ import type { InstanceIdentity, Leader } from './leader-key.ts';
 export interface ElectionFallback {
   /** During a rehearsal: the instance that was elected last. */
   readonly lastElected: InstanceIdentity | undefined;
+  /** The instance that can receive without an election: the learner's holder, or else `lastElected`. */
+  readonly receiver: InstanceIdentity | undefined;
   /** Called with each valid leader key. */
   noteLeader(leader: Leader): void;
   /** Returns the rehearsal's checkpoint if one is in progress, and otherwise the result of `read`. */
@@ -15,7 +17,7 @@ export interface ElectionFallback {
   /**
    * Returns the other instance that is still active, although no leader key says so.
    *
-   * @param isReadable true if this instance can read the destination. One that cannot must then yield.
+   * @param isReadable true if this instance can read the destination. One that cannot must soon yield.
    */
   findActive(isReadable: boolean): Promise<Leader | undefined>;
 }

@@ -144,7 +144,7 @@ function encodeInstance({ id, name, url }: InstanceIdentity): Uint8Array {
   return Buffer.from(JSON.stringify({ id, name, url }));
 }
 
-const INSTANCE = z.object({ id: z.string(), name: z.string(), url: z.string() });
+export const INSTANCE = z.object({ id: z.string(), name: z.string(), url: z.string() });
 
 export function tryDecodeInstance(bytes: Uint8Array): InstanceIdentity | undefined {
   return decodeJson(INSTANCE, bytes);

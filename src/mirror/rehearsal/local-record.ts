@@ -5,7 +5,7 @@ import { isRehearsing } from '../../checkpoint/opening.ts';
 import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import { AtomicFile, type FileFormat } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
-import type { InstanceIdentity } from '../ha/leader-key.ts';
+import { INSTANCE, type InstanceIdentity } from '../ha/leader-key.ts';
 import {
   decodeLearnerRecord,
   encodeLearnerRecord,
@@ -25,6 +25,8 @@ export interface LocalRehearsal {
   readonly record: RehearsalRecord;
   /** With --ha: the instance that was elected last. */
   readonly active?: InstanceIdentity | undefined;
+  /** The instance that has the learner. It differs from `active` during a takeover. */
+  readonly holder?: InstanceIdentity | undefined;
   /** With --ha and --source=raft. */
   readonly learner?: LearnerRecord | undefined;
 }
@@ -35,13 +37,20 @@ const STORED = z.object({
   standby_id: HEX_ID,
   checkpoint: z.string(),
   record: z.string(),
-  active: z.object({ id: z.string(), name: z.string(), url: z.string() }).optional(),
+  active: INSTANCE.optional(),
+  holder: INSTANCE.optional(),
   learner: z.string().optional(),
 });
 
 export const LOCAL_REHEARSAL_FORMAT: FileFormat<LocalRehearsal> = {
   parse(text) {
-    const { standby_id: standbyId, active, learner, ...stored } = STORED.parse(JSON.parse(text));
+    const {
+      standby_id: standbyId,
+      active,
+      holder,
+      learner,
+      ...stored
+    } = STORED.parse(JSON.parse(text));
     const checkpoint = decodeCheckpoint(Buffer.from(stored.checkpoint));
     if (!isRehearsing(checkpoint)) throw new Error('its checkpoint records no rehearsal');
     return {
@@ -49,10 +58,11 @@ export const LOCAL_REHEARSAL_FORMAT: FileFormat<LocalRehearsal> = {
       checkpoint,
       record: REHEARSAL_RECORD.parse(JSON.parse(stored.record)),
       active,
+      holder,
       learner: learner ? decodeLearnerRecord(Buffer.from(learner), standbyId) : undefined,
     };
   },
-  print({ standbyId, checkpoint, record, active, learner }) {
+  print({ standbyId, checkpoint, record, active, holder, learner }) {
     const textOf = (value: Uint8Array): string => Buffer.from(value).toString();
     return JSON.stringify({
       format: FORMAT,
@@ -60,6 +70,7 @@ export const LOCAL_REHEARSAL_FORMAT: FileFormat<LocalRehearsal> = {
       checkpoint: textOf(encodeCheckpoint(checkpoint)),
       record: textOf(encodeRehearsal(record)),
       active,
+      holder,
       learner: learner && textOf(encodeLearnerRecord(learner)),
     });
   },

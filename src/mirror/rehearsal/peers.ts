@@ -16,6 +16,8 @@ import type { RehearsalTracker } from './tracker.ts';
 
 const PATH = '/ha/rehearsal';
 const TIMEOUT_MS = 2_000;
+/** How long the active instance has to reconnect to a standby that has returned. */
+const RECONNECT_MS = 15_000;
 
 const ANSWER = z.object({
   active: z.boolean(),
@@ -48,6 +50,8 @@ export class RehearsalPeers implements ElectionFallback {
   #keyless: Leader | undefined;
   /** How long it is waited for then. */
   #graceEndMs = 0;
+  /** Since when only this instance has been able to read the standby. */
+  #aheadSinceMs: number | undefined;
   #asking: Promise<void> | undefined;
 
   constructor(context: ModeContext, tracker: RehearsalTracker, sourceId: bigint) {
@@ -60,7 +64,12 @@ export class RehearsalPeers implements ElectionFallback {
     return this.#tracker.current?.active;
   }
 
+  get receiver(): InstanceIdentity | undefined {
+    return this.#tracker.current?.holder ?? this.lastElected;
+  }
+
   noteLeader(leader: Leader): void {
+    this.#aheadSinceMs = undefined;
     this.#lastLeader = leader;
     this.#keyless = undefined;
   }
@@ -87,16 +96,28 @@ export class RehearsalPeers implements ElectionFallback {
   }
 
   async findActive(isReadable: boolean): Promise<Leader | undefined> {
+    for (const candidate of this.#candidates) {
+      const answer = await this.#ask(candidate);
+      if (answer?.active !== true) continue;
+      const nowMs = performance.now();
+      this.#keyless = candidate;
+      if (this.#tracker.current !== undefined) this.#graceEndMs = nowMs + RECONNECT_MS;
+      this.#aheadSinceMs =
+        isReadable && !answer.reads_standby ? (this.#aheadSinceMs ?? nowMs) : undefined;
+      return nowMs - (this.#aheadSinceMs ?? nowMs) < RECONNECT_MS ? candidate : undefined;
+    }
+    return undefined;
+  }
+
+  get #candidates(): readonly Leader[] {
     const { current } = this.#tracker;
-    const last = current && (current.active ?? this.#lastLeader);
-    const candidate = last
-      ? { ...last, destination: current.standbyId, createRevision: 0, leaseId: 0n }
-      : this.#keyless;
-    const answer = await this.#ask(candidate);
-    this.#keyless = answer?.active && (answer.reads_standby || !isReadable) ? candidate : undefined;
-    if (current !== undefined)
-      this.#graceEndMs = performance.now() + this.#context.config.haLeaseTtl * 1_000;
-    return performance.now() < this.#graceEndMs ? this.#keyless : undefined;
+    if (current === undefined)
+      return this.#keyless && performance.now() < this.#graceEndMs ? [this.#keyless] : [];
+    const { active = this.#lastLeader, holder, standbyId: destination } = current;
+    const instances = holder?.url === active?.url ? [active] : [active, holder];
+    return instances.flatMap(each =>
+      each ? { ...each, destination, createRevision: 0, leaseId: 0n } : [],
+    );
   }
 
   /** Never rejects. */

@@ -53,10 +53,10 @@ export function reconcile(
   found: FoundKeys,
 ): LocalRehearsal | undefined {
   const { standbyId, checkpoint } = found;
-  const election = {
-    active: found.active ?? known?.active,
-    learner: found.learner ?? known?.learner,
-  };
+  const active = found.active ?? known?.active;
+  const learner = found.learner ?? known?.learner;
+  const holder = [active, known?.holder].find(each => each?.id === learner?.instanceId);
+  const election = { active, learner, holder };
   if (checkpoint === undefined) return known && { ...known, ...election };
   if (known !== undefined && isRolledBack(checkpoint, known.checkpoint, found.isMarked))
     return known;

@@ -1,0 +1,80 @@
+import { expect, test } from 'vitest';
+import type { Checkpoint, RehearsalCheckpoint } from '../../src/checkpoint/types.ts';
+import {
+  LOCAL_REHEARSAL_FORMAT,
+  type LocalRehearsal,
+} from '../../src/mirror/rehearsal/local-record.ts';
+import { reconcile } from '../../src/mirror/rehearsal/standby-keys.ts';
+
+const PLAIN: Checkpoint = {
+  clusterId: 1n,
+  index: 20,
+  term: 2,
+  revision: 9,
+  writer: 'w',
+  partsDone: 0,
+};
+const OPEN: RehearsalCheckpoint = {
+  ...PLAIN,
+  opening: {
+    kind: 'rehearsing',
+    atMs: 5,
+    openMs: 6,
+    isComplete: false,
+    highestRevision: 9,
+    bumpTo: undefined,
+    leaseGrace: 0,
+    areLeasesSettled: false,
+  },
+};
+const KNOWN: LocalRehearsal = {
+  standbyId: 2n,
+  checkpoint: OPEN,
+  record: { started_ms: 5, failover_ms: 1 },
+  active: { id: 'i', name: 'n', url: 'http://n' },
+  holder: { id: 'i', name: 'n', url: 'http://n' },
+  learner: {
+    destination: 2n,
+    instanceId: 'i',
+    memberId: 3n,
+    peerUrls: ['http://p'],
+    handOver: undefined,
+    fruitless: 0,
+  },
+};
+
+test.each<[string, Checkpoint | undefined]>([
+  ['is the only key left', OPEN],
+  ['is missing', undefined],
+  ['was restored from an earlier backup', { ...PLAIN, index: 19 }],
+])('the rehearsal continues if the checkpoint %s', (_, checkpoint) => {
+  expect(reconcile(KNOWN, { standbyId: 2n, checkpoint })).toEqual(KNOWN);
+});
+
+test.each<[string, Checkpoint]>([
+  ['an undo', PLAIN],
+  ['a resync', { ...PLAIN, index: 0, history: 7 }],
+  [
+    'a promotion without a position',
+    { ...PLAIN, index: 0, opening: { ...OPEN.opening, kind: 'promoted' } },
+  ],
+])('%s ends the rehearsal', (_, checkpoint) => {
+  expect(reconcile(KNOWN, { standbyId: 2n, checkpoint })).toBeUndefined();
+});
+
+test("a later rehearsal does not inherit an earlier one's record", () => {
+  const checkpoint = { ...OPEN, opening: { ...OPEN.opening, atMs: 8 } };
+  const found = { standbyId: 2n, checkpoint, record: KNOWN.record };
+  expect(reconcile(KNOWN, found)?.record).toEqual({ started_ms: 8 });
+});
+
+test('the file keeps every field, and refuses another format', () => {
+  const { parse, print } = LOCAL_REHEARSAL_FORMAT;
+  expect(parse(print(KNOWN))).toMatchObject(KNOWN);
+  expect(() => parse(print(KNOWN).replace('"format":1', '"format":2'))).toThrow('format');
+});
+
+test('a takeover that has not replaced the learner leaves it with its holder', () => {
+  const active = { id: 'j', name: 'o', url: 'http://o' };
+  expect(reconcile(KNOWN, { standbyId: 2n, active })).toEqual({ ...KNOWN, active });
+});
