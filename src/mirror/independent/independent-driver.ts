@@ -85,12 +85,13 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
       release: async () => await takeInherited()?.close(),
       follow: async start => {
         const source = await this.#open(start.clusterId, takeInherited());
-        const opened = { storage: source.local, openStream: source.open };
+        const opened = { storage: source.local, openStream: source.open, detach: source.detach };
         const close = async (): Promise<void> => {
           // Give up the --ha leadership first, so that the next instance need not wait for this one
           // to close.
           if (signal.aborted) await period?.resign();
-          await source.close();
+          if (source.isDetached) inherited = source;
+          else await source.close();
         };
         const replicate = () => start.replicate({ ...opened, isStarted: source.isFollowed });
         await runThenClose(replicate, close, this.#context.logger);
@@ -99,7 +100,7 @@ export class IndependentDriver implements SourceDriver<BufferedSource> {
   }
 
   /**
-   * Reuses the source from the passive period, unless it has failed. Reopening a failed source
+   * Reuses the source that is already open, unless it has failed. Reopening a failed source
    * surfaces the error.
    */
   async #open(clusterId: bigint, inherited?: BufferedSource): Promise<BufferedSource> {

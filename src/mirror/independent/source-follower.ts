@@ -13,7 +13,7 @@ import type { ElectionFallback } from '../ha/election-fallback.ts';
 import type { Follower } from '../ha/follower.ts';
 import { replayEntry } from '../pipeline/replay-entry.ts';
 import { SnapshotInstall } from '../pipeline/snapshot-install.ts';
-import type { BufferedSource } from '../source/buffered-source.ts';
+import { type BufferedSource, idleConsumer } from '../source/buffered-source.ts';
 import type { SourceStream } from '../source/stream.ts';
 import { convertCheckpoint } from '../writer/validate-checkpoint.ts';
 
@@ -190,16 +190,8 @@ export class SourceFollower implements Follower<BufferedSource> {
     const { source } = this.#options;
     const stream = await source.follow(
       {
-        // This signal never aborts: the source must outlive the follower, so that it can be reused
-        // on takeover.
-        signal: new AbortController().signal,
-        isPassive: () => true,
-        isCaughtUp: () => false,
+        ...idleConsumer(),
         checkpoint: () => this.#checkpoint,
-        held: () => [],
-        onCommitted: () => undefined,
-        onSourceProgress: () => undefined,
-        onSnapshotReady: () => undefined,
         onFailed: error => this.#onSourceFailed(error),
       },
       signal,

@@ -125,6 +125,7 @@ export class Pipeline {
    */
   #mustDeleteCheckpoint = false;
   #isFrozen = false;
+  #hasSuccessor = false;
   #applying: Promise<void> = Promise.resolve();
   #writing: Promise<void> = Promise.resolve();
 
@@ -362,6 +363,12 @@ export class Pipeline {
     this.#requestStop(undefined);
   }
 
+  /** Like `stop`, but leaves the source running for the next pipeline, if it supports that. */
+  handOver(): void {
+    this.#hasSuccessor = true;
+    this.stop();
+  }
+
   /**
    * Stops immediately, without draining, for example because another instance has become active.
    */
@@ -371,8 +378,8 @@ export class Pipeline {
   }
 
   /**
-   * After an --ha takeover the source is already running, and has reported its positions to the
-   * passive instance's follower. Reads them now, rather than waiting for the next event.
+   * After a takeover or `handOver`, the source is already running, and has reported its positions to
+   * its previous consumer. Reads them now, rather than waiting for the next event.
    */
   #attachToSource(): void {
     this.#onCommitted(this.committed);
@@ -608,11 +615,13 @@ export class Pipeline {
     this.#apply.stop();
     const drained = writer.checkpoint !== undefined && (await writer.drain(DRAIN_TIMEOUT_MS));
     writer.stop();
+    const detach = this.#hasSuccessor && !this.#failure ? this.#options.source.detach : undefined;
+    detach?.();
     this.#abort.abort();
     await this.#writing;
     if (this.#mustDeleteCheckpoint) await writer.withdraw();
     await this.#stateCommitter.idle();
-    await this.source.stop();
+    if (detach === undefined) await this.source.stop();
     logger.info({ drained, confirmed: storage.state.confirmed.index }, 'stopped');
   }
 

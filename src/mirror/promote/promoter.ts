@@ -303,8 +303,9 @@ export class Promoter {
     try {
       await promotion.run(pipeline, AbortSignal.any([pipeline.endSignal, promotion.cancelled]));
       if (!promotion.isOpen) return;
-      if (promotion.request.rehearsal) this.#options.onRehearsing?.();
-      pipeline.stop();
+      if (!promotion.request.rehearsal) return pipeline.stop();
+      this.#options.onRehearsing?.();
+      pipeline.handOver();
     } catch (thrown) {
       if (isInterruptedBySource(promotion, pipeline)) {
         // Requeue the request. Once replication has stopped with that error, the promotion restarts

@@ -27,11 +27,12 @@ import { retryHeldAuth } from './held-auth.ts';
 import { checkLeftovers } from './leftover-check.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
+import { positionsOf } from './promotion-positions.ts';
 import { newRecord, PromotionRecordStore } from './promotion-record-store.ts';
 import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { PromotionReadiness } from './readiness.ts';
 import { keepLearner, startRetiring } from './retire-source.ts';
-import { highestRevision, revisionTarget, unapplied } from './revisions.ts';
+import { revisionTarget } from './revisions.ts';
 import { settlePromoted } from './settle-promoted.ts';
 import type { SourceProbe } from './source-deadline.ts';
 import { grantWitness } from './witness.ts';
@@ -191,16 +192,7 @@ export class MirrorPromotion {
         ...this.#sideWarnings,
         ...this.#recordWarnings,
       ],
-      source_answers: facts.isSourceAnswering,
-      source_silent_seconds:
-        facts.silentMs === undefined ? undefined : Math.round(facts.silentMs) / 1_000,
-      received: facts.received,
-      committed: facts.committed,
-      confirmed: facts.confirmed,
-      unapplied: unapplied(facts),
-      revision: facts.revision,
-      highest_revision: highestRevision(facts),
-      destination_revision: facts.destinationRevision,
+      ...positionsOf(facts),
       promoted_at: opening && new Date(opening.atMs).toISOString(),
       complete: this.isOpen ? opening?.isComplete : undefined,
       promoted_before: this.isOpen ? this.#openedMs === undefined : undefined,
@@ -375,11 +367,8 @@ export class MirrorPromotion {
   }
 
   #store(client: EtcdClient): PromotionRecordStore {
-    return new PromotionRecordStore(
-      client,
-      this.#context.config.checkpointPrefix,
-      this.#options.clusterId,
-    );
+    const { checkpointPrefix } = this.#context.config;
+    return new PromotionRecordStore(client, checkpointPrefix, this.#options.clusterId);
   }
 
   /**

@@ -36,6 +36,7 @@ export class BufferedSource {
   #relay: SourceRelay | undefined;
   #stream: SourceStream | undefined;
   #isFollowed = false;
+  #isDetached = false;
 
   private constructor(
     kind: SourceKind,
@@ -78,7 +79,7 @@ export class BufferedSource {
   }
 
   /**
-   * True if a follower has already started the stream, so the pipeline that takes it over only
+   * True if another consumer has started the stream, so the pipeline that takes it over only
    * needs its positions.
    */
   get isFollowed(): boolean {
@@ -92,10 +93,23 @@ export class BufferedSource {
 
   /** Returns the stream, and sends its events to the given consumer from now on. */
   readonly open = (consumer: SourceConsumer): SourceStream => {
+    this.#isDetached = false;
     if (this.#relay === undefined) this.#relay = new SourceRelay(consumer);
     else this.#relay.switchTo(consumer);
     this.#stream ??= this.#connection.open(this.#relay);
     return this.#stream;
+  };
+
+  /** True from `detach` until the stream has its next consumer. */
+  get isDetached(): boolean {
+    return this.#isDetached;
+  }
+
+  /** Lets the stream outlive its consumer. A failure in the meantime shows in `hasFailed`. */
+  readonly detach = (): void => {
+    this.#relay?.switchTo(idleConsumer());
+    this.#isFollowed = true;
+    this.#isDetached = true;
   };
 
   /** Starts the stream for a passive instance. If that throws, the source counts as failed. */
@@ -127,6 +141,22 @@ export class BufferedSource {
       await closeLocalState(this.local);
     }
   }
+}
+
+/** Ignores all events. Its signal never aborts, so that the stream can be handed to a pipeline. */
+export function idleConsumer(): SourceConsumer {
+  const ignore = (): undefined => undefined;
+  return {
+    signal: new AbortController().signal,
+    isPassive: () => true,
+    isCaughtUp: () => false,
+    checkpoint: ignore,
+    held: () => [],
+    onCommitted: ignore,
+    onSourceProgress: ignore,
+    onSnapshotReady: ignore,
+    onFailed: ignore,
+  };
 }
 
 /**

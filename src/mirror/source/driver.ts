@@ -72,7 +72,9 @@ export interface OpenedSource {
   /** The local copy of the source's data, and the snapshots that wait to be loaded into it. */
   readonly storage: LocalState;
   readonly openStream: (consumer: SourceConsumer) => SourceStream;
-  /** True if the stream was already started while this instance was passive. */
+  /** Keeps the stream running for the session's next pipeline. Absent if reconnecting costs the source nothing. */
+  readonly detach?: () => void;
+  /** True if the stream is already running, after a takeover or `detach`. */
   readonly isStarted?: boolean;
 }
 
