@@ -33,9 +33,9 @@ async function rehearse({ source, syncer, command }: Mirror): Promise<void> {
   await untilReceived(syncer, source);
 }
 
-async function fillQuota(standby: EtcdCluster, prefix: string): Promise<void> {
+async function fillQuota(standby: EtcdCluster, prefix: string, bytes = 1e6): Promise<void> {
   const fill = async (): Promise<void> => {
-    for (let i = 0; i < 100; i += 1) await standby.etcdctl(['put', prefix + i], 'x'.repeat(1e6));
+    for (let i = 0; i < 100; i += 1) await standby.etcdctl(['put', prefix + i], 'x'.repeat(bytes));
   };
   await expect(fill()).rejects.toThrow('space exceeded');
 }
@@ -164,7 +164,7 @@ describe('after the test has wrecked the standby', { retry: 0 }, () => {
     await using mirror = await startPair(['--prefix=app/'], 1, SMALL);
     const { standby, command } = mirror;
     await rehearse(mirror);
-    await fillQuota(standby, 'tenant/');
+    await fillQuota(standby, 'tenant/', 1e5);
     await untilAnswer(mirror, 'no');
     for (const args of [UNDO, [...FAIL_OVER, '--dry-run'], FAIL_OVER])
       expect(await command(args, 3)).toContain('alarm disarm');

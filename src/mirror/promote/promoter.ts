@@ -1,5 +1,6 @@
 import { ERROR_CODES, isFatalSourceError } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import { destinationCluster } from '../../clusters/cluster.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { FINISH_REQUEST, type Promotion } from '../../server/promotion/queue.ts';
@@ -263,11 +264,13 @@ export class Promoter {
       },
       compare: signal =>
         countDifferences(this.#context, this.#options.source, confirmedIndex, signal),
-      inspectRehearsal: (client, signal) =>
-        inspectRehearsal(
-          { context: this.#context, client, confirmedId: request.standbyId, signal },
-          clusterId,
-        ),
+      inspectRehearsal: async signal => {
+        const context = this.#context;
+        // The pipeline's client needs the leader lease, which a full standby does not grant.
+        using client = await destinationCluster(context).connect();
+        const standby = { context, client, confirmedId: request.standbyId, signal };
+        return await inspectRehearsal(standby, clusterId);
+      },
       findWarnings: async ({ storage, destination }, signal) => {
         const isSourceCompacted = storage.state.confirmedReader.compactRevision > 0;
         const warnings = await Promise.all([

@@ -83,10 +83,7 @@ export interface PromotionOptions {
     signal: AbortSignal,
   ) => Promise<readonly string[]>;
   /** For a dry run, which finds the standby as a rehearsal's test has left it. */
-  readonly inspectRehearsal?: (
-    client: EtcdClient,
-    signal: AbortSignal,
-  ) => Promise<InspectedRehearsal | undefined>;
+  readonly inspectRehearsal?: (signal: AbortSignal) => Promise<InspectedRehearsal | undefined>;
 }
 
 /**
@@ -383,17 +380,15 @@ export class MirrorPromotion {
     const barrier = await this.#readiness.query(replication, signal);
     this.#enter('draining');
     const { client } = replication.destination;
-    const rehearsal = request.dryRun
-      ? await this.#options.inspectRehearsal?.(client, signal)
-      : undefined;
+    const rehearsal = request.dryRun ? await this.#options.inspectRehearsal?.(signal) : undefined;
     if (rehearsal?.blocker !== undefined) throw rehearsal.blocker;
     if (!rehearsal && (await this.#readiness.isBlockedByAlarm(client, signal))) return;
     await this.#readiness.drain(replication, barrier, limitMs, signal);
     await this.#readiness.readRevision(client, signal);
     await this.#readiness.readCheckpoint(replication, signal, rehearsal?.checkpoint);
-    await this.#readiness.readPermissions(client, signal);
-    // The measurements below would have to write.
+    // The steps below would have to write.
     if (rehearsal?.isFull) return this.#readiness.record({ isFull: true });
+    await this.#readiness.readPermissions(client, signal);
     const scope = this.#leaseScope(replication.destination.writer.checkpoint);
     this.#readiness.record({
       leasesRaised: raisedLeases(replication, scope).length,
