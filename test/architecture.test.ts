@@ -208,6 +208,7 @@ test('commands get their options in the current direction', () => {
       'inspect/status',
       'maintain/log-level',
       'promote/undo-replica',
+      'promote/confirm-cleanup',
       'switchover/switchover',
     ],
     haveNoDirection: ['maintain/auth', 'maintain/release', 'maintain/reset', 'setup/config'],
