@@ -3,8 +3,8 @@ import { toNumber } from '../etcd/client/int64.ts';
 import { Maintenance } from '../etcd/client/maintenance.ts';
 import type { TestKeys } from './test-keys.ts';
 
-/** A database that stays above this share of its size would soon be full again. */
-const MAX_REMAINING = 0.75;
+/** The share of its size that may remain. A file can exceed the quota, and a promotion may rewrite every key. */
+const MAX_REMAINING = 0.25;
 const FILLED = "the rehearsal's test has filled the standby's quota";
 
 export const WOULD_FREE_QUOTA = `${FILLED}: the promotion compacts its history and, if that frees too little, deletes the keys that were created during the rehearsal`;

@@ -141,7 +141,9 @@ for (const [mode, cases] of Object.entries(CASES)) {
 
       await until(() => standby.etcdctl(['put', 'new'], LARGE_VALUE).then(Boolean), 'a write');
       expect(await standby.etcdctl(['get', 'shared'])).toBe('shared\n1\n');
-      expect(await revisionOf(standby)).toBeGreaterThan(lastRevision + 1_000);
+      // A promotion that lost nothing has skipped no revisions.
+      if (!actions.includes(promote))
+        expect(await revisionOf(standby)).toBeGreaterThan(lastRevision + 1_000);
       expect(await standby.etcdctl(['member', 'list'])).not.toContain('etcd-syncer');
       const records = await standby.etcdctl(['get', '--prefix', '__etcd_syncer']);
       expect(records).toContain(`"primary":"${standbyId}"`);
