@@ -113,6 +113,7 @@ export class Controller implements OperationHost {
       isReady: () => this.#running.size > 0 && this.direction?.isReady === true,
       sessionPeers: () => urlsOf(this.direction?.opened?.session.cluster.real ?? [], 'peerUrls'),
       isPromoted: () => this.#isPromoted,
+      isEnteringRehearsal: () => this.direction?.role === 'entering-rehearsal',
       fail,
     });
     this.rehearsals = new RehearsalKeeper(context, this, fail);

@@ -37,6 +37,7 @@ interface WatcherHost extends Pick<OperationHost, 'dispatch'>, Pick<ObserverHost
   readonly operations: Operations;
   readonly isReady: () => boolean;
   readonly isPromoted: () => boolean;
+  readonly isEnteringRehearsal: () => boolean;
   readonly isPlanningFailback: () => boolean;
   readonly fail: (error: unknown) => void;
 }
@@ -77,6 +78,7 @@ export class RecordWatcher {
       isPlanningFailback: host.isPlanningFailback,
       isReady: host.isReady,
       isPromoted: host.isPromoted,
+      isEnteringRehearsal: host.isEnteringRehearsal,
       onPromoted: count => this.#enqueue(() => this.#acceptPromotion(count)),
       virtualUrls: () => switchoverAdvertiseUrls(store.current.config),
       leaderRecord: async () =>

@@ -44,6 +44,8 @@ export interface SyncHost {
   /** See `SyncMessage`. */
   readonly isReady: () => boolean;
   readonly isPromoted: () => boolean;
+  /** A first rehearsal has no record yet, but `isOwnTurn` needs the other instances' responses. */
+  readonly isEnteringRehearsal: () => boolean;
   readonly virtualUrls: () => readonly string[];
   readonly leaderRecord: () => Promise<string | undefined>;
   /** Resolves once the records are stored, or have been found to be outdated. Never rejects. */
@@ -204,7 +206,8 @@ export class SwitchoverSync {
     const others = this.#others;
     if (
       (record.last ?? record.pending ?? record.rolledBack ?? record.undo) !== undefined ||
-      this.#host.isPromoted()
+      this.#host.isPromoted() ||
+      this.#host.isEnteringRehearsal()
     )
       for (const peer of others) if (!peer.isBusy) void this.#send(peer);
     const live = others.flatMap(({ message }) => message ?? []);

@@ -674,17 +674,18 @@ export const SCENARIOS = {
   },
 
   'crash-before-rehearsal-record': async (world: World): Promise<void> => {
-    const { operator, active } = await setUp(world, 1);
+    const { operator, active } = await setUp(world, 2);
     world.unused = world.clusters[1];
     await world.sleep(QUIET_MS);
     world.once('before undo rehearsing', active, () => active.crash());
     await operator.rehearse(active);
     await waitFor(world, 'the crash', () => !active.isUp);
     active.start();
-    const hasSettled = (): boolean =>
-      ['promoted', 'rehearsing'].includes(active.status?.phase ?? '');
-    await world.until(hasSettled, 10_000, 5);
-    assert(active.status?.phase === 'rehearsing', `the phase is ${active.status?.phase}`);
+    const isIn = (phase: string): boolean =>
+      operator.instances.some(({ status }) => status?.phase === phase);
+    const hasSettled = (): boolean => isIn('promoted') || isIn('rehearsing');
+    await world.until(hasSettled, 20_000, 5);
+    assert(isIn('rehearsing') && !isIn('promoted'), 'the rehearsal was not recognized');
     world.unused = undefined;
     await operator.converge();
   },
