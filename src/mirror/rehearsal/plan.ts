@@ -1,4 +1,3 @@
-import { Cleanup } from './cleanup.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing } from '../../checkpoint/opening.ts';
@@ -18,10 +17,11 @@ import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { Source } from '../source/source.ts';
+import type { Baseline } from './baseline.ts';
+import { Cleanup } from './cleanup.ts';
 import { findRehearsal, type PromotedStandby, passGuard, readEvidence } from './evidence.ts';
 import { type Damage, inspectDamage } from './inspect.ts';
 import { saveForUndo } from './own-writes.ts';
-import type { Baseline } from './baseline.ts';
 import { cleanupOfRehearsal, takeBack } from './take-back.ts';
 
 export interface MirrorUndo {

@@ -52,6 +52,7 @@ longTest(
     const [first, second] = instances as [Syncer, Syncer];
     const untilWarm = (each: Syncer) => each.until(({ ha }) => ha?.standby?.warm === true);
     const lease = (await source.etcdctl(['lease', 'grant', '600'])).split(' ')[1];
+    await run(source, 'put a production');
     first.start();
     await first.caughtUp();
     second.start();
