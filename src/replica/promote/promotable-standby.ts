@@ -29,7 +29,6 @@ import { ClientPorts, hasCorruptAlarm } from '../peer/client-ports.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
 import { type PromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
-import { saveFirstBase } from '../rehearsal/standby-base.ts';
 import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import { CLIENT_WRITES, type DirectWrite, isClientWrite } from '../session/direct-writes.ts';
 import type { TransferOptions } from '../session/leader-steps.ts';
@@ -39,6 +38,7 @@ import { isLogComplete } from './failover-blocker.ts';
 import { readLeasesToExtend } from './granted-leases.ts';
 import type { Promotable } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
+import { saveFirstBase } from './standby-base.ts';
 import { checkStandbyCompaction } from './standby-compaction.ts';
 import { readRevisionAfter } from './standby-revision.ts';
 

@@ -16,7 +16,7 @@ describe.each([
   ['loopback', FAULTS],
   ['sites', [...FAULTS, ...NETWORK_FAULTS]],
 ] as const)('a life with network=%s', (network, faults) => {
-  const lives = Array.from({ length: 200 }, (_, seed) => generateLife(seed, 8, { network }));
+  const lives = Array.from({ length: 400 }, (_, seed) => generateLife(seed, 8, { network }));
 
   test('depends only on its seed, and can be replayed from its text', () => {
     for (const [seed, life] of lives.entries())
