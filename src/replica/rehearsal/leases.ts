@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
 import { required } from '../../base/util/required.ts';
 import {
   InheritedLeases,
@@ -7,9 +8,10 @@ import {
 import { pollSource } from '../../clusters/inherited-leases/poll-source.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { leaseIds } from '../../etcd/client/leases.ts';
+import { leaseIds, leaseTimes } from '../../etcd/client/leases.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
+import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
 import { openStandbyClient } from '../membership/standby-client.ts';
 import { readGrantedLeases } from '../promote/granted-leases.ts';
 import { promotionKeyOf, tryDecodePromotionKey } from '../records/promotion-key.ts';
@@ -17,6 +19,11 @@ import type { UndoRecord } from '../records/undo-record.ts';
 
 /** Without the promotion key, each check asks all members. */
 const RECHECK_MS = 10_000;
+const LOOKUPS_IN_FLIGHT = 64;
+/** An election extends every lease a little, including the test's. */
+const ELECTION_MARGIN_SECONDS = 120;
+/** A leader that is stepping down reports centuries for every lease. */
+const MAX_LEFT_SECONDS = EXTENDED_TTL_SECONDS + ELECTION_MARGIN_SECONDS;
 
 interface LeaseOptions {
   readonly source: SourceAccess;
@@ -27,23 +34,34 @@ interface LeaseOptions {
   readonly isOutdated: () => Promise<boolean>;
 }
 
-/** The inherited leases are those of the standby that the base or the log has too. */
 export function inheritedLeases(context: Context, options: LeaseOptions): InheritedLeases {
   const { source, storage, record, isFollowing } = options;
   const findEnded = pollSource(async () => required(source.client, "the source's client"));
   return new InheritedLeases({
     connect: () => openStandbyClient(context),
-    list: async client => {
-      const present = new Set(await leaseIds(client));
-      if (present.size === 0) return present;
-      return (await readGrantedLeases(storage, id => present.has(id)))?.keys();
-    },
+    list: client => listInherited(client, storage),
     findEnded: async alive => (isFollowing() ? await findEnded(alive) : []),
     prove: proverOf(context, options),
     // No lease expires behind the fence, and a later keepalive would be forwarded to the source.
     isSuspended: () => (record()?.pending?.step ?? 'adopting') !== 'adopting',
     logger: context.logger,
   });
+}
+
+/** Returns the standby's leases that the base or the log has too, or that the rehearsal extended. */
+async function listInherited(client: EtcdClient, storage: Storage): Promise<bigint[] | undefined> {
+  const present = new Set(await leaseIds(client));
+  if (present.size === 0) return [];
+  const known = await readGrantedLeases(storage, id => present.has(id));
+  if (known === undefined) return undefined;
+  const inherited = [...known.keys()];
+  // A base that is newer than the rehearsal lacks the leases that have ended since.
+  const others = [...present].filter(id => !known.has(id));
+  await inParallel(others, LOOKUPS_IN_FLIGHT, async id => {
+    const { granted, left } = await leaseTimes(client, id);
+    if (left > granted + ELECTION_MARGIN_SECONDS && left <= MAX_LEFT_SECONDS) inherited.push(id);
+  });
+  return inherited;
 }
 
 function proverOf(
