@@ -6,6 +6,7 @@ import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseTimes, revokeLease } from '../../../etcd/client/leases.ts';
 import { answersRollCalls, ROLL_CALL_MS, startRollCall } from '../../guards/roll-call.ts';
 import { leaderKey, readLeader } from '../../ha/leader-key.ts';
+import { UNDO_WRITER } from '../../rehearsal/take-back.ts';
 import { REFRESH_MS } from '../../writer/batch-sender.ts';
 import { readRecord, type StoredRecord } from './record.ts';
 
@@ -33,7 +34,7 @@ export async function findInstance(
   const { client, prefix, logger, signal } = search;
   const { clusterId, checkpoint, version } = record;
   const { writer = FAILBACK_WRITER } = checkpoint ?? {};
-  const wouldAnswer = writer === FAILBACK_WRITER || answersRollCalls(writer);
+  const wouldAnswer = [FAILBACK_WRITER, UNDO_WRITER].includes(writer) || answersRollCalls(writer);
   const waitMs = wouldAnswer ? ROLL_CALL_MS : REFRESH_MS + MARGIN_MS;
   if (!wouldAnswer) {
     const text = `waiting up to ${waitMs / 1_000} s: an older etcd-syncer may be serving this standby, and writes only once a minute while it is idle`;
