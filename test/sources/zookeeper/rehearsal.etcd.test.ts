@@ -6,6 +6,8 @@ import { Program } from '../../kit/program.ts';
 import { shellWith, waitForKeys } from './kit/expect-keys.ts';
 import { RegistryPair } from './kit/registry-pair.ts';
 
+const CONNECTED = /following the ZooKeeper ensemble/;
+
 test.each(['observer', 'client'] as const)(
   'as %s, an undo needs an ensemble that is alive and has what the standby has',
   async way => {
@@ -24,12 +26,16 @@ test.each(['observer', 'client'] as const)(
     await using shell = await shellWith(ensemble, '/a', '/b', '/c', '/d');
     syncer.start();
     await syncer.caughtUp();
+    const logStart = syncer.output.length;
+    expect(syncer.output).toMatch(CONNECTED);
+    await shell.run('create a PERSISTENT /early 1');
     await rehearse();
     expect(await promote(0, '--undo', '--dry-run')).toMatch(/^ready$/m);
     await destination.etcdctl(['put', '/own', 'test']);
     await shell.run('create a PERSISTENT /late 1');
     await promote(0, '--undo');
-    await waitForKeys(pair, '/a', '/b', '/c', '/d', '/late');
+    await waitForKeys(pair, '/a', '/b', '/c', '/d', '/early', '/late');
+    expect(syncer.output.slice(logStart)).not.toMatch(CONNECTED);
 
     await rehearse();
     await syncer.kill('SIGTERM');
