@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/logger.ts';
+import { pause } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { KeepaliveStreams } from '../../etcd/client/keepalive-streams.ts';
 import { KeepaliveWheel } from '../../etcd/client/keepalive-wheel.ts';
@@ -16,7 +17,18 @@ interface RenewerOptions {
   /** The caller may remove leases, and the renewer removes those that the cluster does not have. */
   readonly leases: Set<bigint>;
   readonly isAllowed: () => boolean;
+  readonly onRenewed?: (id: bigint) => void;
   readonly logger: Logger;
+}
+
+/** Sends each lease one keepalive, and removes it from the set. Resolves once that is empty. */
+export async function renewOnce(
+  options: Pick<RenewerOptions, 'client' | 'leases' | 'logger'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const { leases } = options;
+  using _ = new Renewer({ ...options, isAllowed: () => true, onRenewed: id => leases.delete(id) });
+  while (leases.size > 0) await pause(TICK_MS, signal);
 }
 
 /** Keeps a set of leases alive. It never grants one, so a revoked lease stays revoked. */
@@ -85,6 +97,7 @@ export class Renewer implements Disposable {
       const intervalMs = Math.min(MAX_INTERVAL_MS, (ttl * 1_000) / KEEPALIVES_PER_TTL);
       this.#shortestIntervalMs = Math.min(this.#shortestIntervalMs, intervalMs);
       this.#wheel.schedule(id, this.#progressMs + intervalMs);
+      this.#options.onRenewed?.(id);
     } else this.#options.leases.delete(id);
     if (this.#inFlight.size === 0) this.#send();
   }

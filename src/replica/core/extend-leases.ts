@@ -15,16 +15,29 @@ export function extendLeases(
   ttls: ReadonlyMap<bigint, number>,
   requestId: () => bigint,
 ): readonly Uint8Array[] {
-  const short = [...ttls].filter(([, ttl]) => ttl < EXTENDED_TTL_SECONDS);
+  const short = [...ttls].filter(([, ttl]) => ttl < EXTENDED_TTL_SECONDS).map(([id]) => id);
+  return checkpoints(short, EXTENDED_TTL_SECONDS, requestId);
+}
+
+/** Builds requests after which each lease's next keepalive restarts it from its granted TTL. */
+export function removeExtensions(
+  ids: readonly bigint[],
+  requestId: () => bigint,
+): readonly Uint8Array[] {
+  return checkpoints(ids, 0, requestId);
+}
+
+function checkpoints(
+  ids: readonly bigint[],
+  remainingTtl: number,
+  requestId: () => bigint,
+): readonly Uint8Array[] {
   const requests: Uint8Array[] = [];
-  for (let from = 0; from < short.length; from += LEASES_PER_REQUEST) {
+  for (let from = 0; from < ids.length; from += LEASES_PER_REQUEST) {
     // LeaseCheckpointRequest: 1 checkpoints* { 1 ID, 2 remaining_TTL }
     const body = new Writer();
-    for (const [id] of short.slice(from, from + LEASES_PER_REQUEST))
-      body.bytesField(
-        1,
-        new Writer().int64Field(1, id).uintField(2, EXTENDED_TTL_SECONDS).finish(),
-      );
+    for (const id of ids.slice(from, from + LEASES_PER_REQUEST))
+      body.bytesField(1, new Writer().int64Field(1, id).uintField(2, remainingTtl).finish());
     requests.push(leaseCheckpointAsRoot(body.finish(), requestId()));
   }
   return requests;

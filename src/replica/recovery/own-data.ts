@@ -3,14 +3,17 @@ import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
 import { freeQuota, isFull } from '../../clusters/free-quota.ts';
+import { renewOnce } from '../../clusters/inherited-leases/renewer.ts';
 import { TestKeys } from '../../clusters/test-keys.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { findLastSeen, type KeyReader } from '../../etcd/client/last-seen.ts';
+import { leaseIds } from '../../etcd/client/leases.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { sealRehearsal } from '../adoption/trace.ts';
+import { EXTENDED_TTL_SECONDS, removeExtensions } from '../core/extend-leases.ts';
 import { clearNoSpace, putAsRoot, txnAsRoot } from '../core/skip-revisions.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
@@ -28,6 +31,7 @@ import type { Survey } from './survey.ts';
 const READ_TIMEOUT_MS = 5_000;
 const EMPTY_DATA_DIRS =
   'empty the data directory of each etcd-syncer instance before it starts again';
+const EXTENDED_LEASES = `leases from before a rehearsal may last up to ${EXTENDED_TTL_SECONDS} s after their last keepalive: revoke the locks of lost clients, and have the others take new leases`;
 
 /**
  * A standby that has had clients of its own: in a rehearsal, or before an undo that never got to seed
@@ -77,6 +81,7 @@ export class OwnData {
     const isSealed = rehearsal !== undefined && (await this.#seal(rehearsal));
     const { commonRevision = 0, virtualUrls = [], startedMs = Date.now() } = rehearsal ?? {};
     const freed = (await this.isFull()) && (await this.#freeQuota(commonRevision, signal));
+    const leases = await this.#removeExtensions();
     const promotedAt = new Date(startedMs).toISOString();
     const standby = this.#survey.ports.clusterId;
     await this.#write(
@@ -87,9 +92,11 @@ export class OwnData {
       async client => (await this.#readKey(client))?.kind === 'promotion',
     );
     if (isStored === false) throw new Setback('the standby has not stored the promotion');
+    const areRestarted = leases !== undefined && (await this.#restart(new Set(leases)));
     return [
       !isSealed && `the membership does not record this promotion: ${EMPTY_DATA_DIRS}`,
       freed,
+      !areRestarted && EXTENDED_LEASES,
     ].filter(text => text !== false);
   }
 
@@ -125,6 +132,21 @@ export class OwnData {
     }
   }
 
+  /** Returns the leases; undefined if they cannot be listed. */
+  async #removeExtensions(): Promise<readonly bigint[] | undefined> {
+    const ids = await this.#tryRead(leaseIds);
+    for (const request of removeExtensions(ids ?? [], nextId)) await this.#propose([request]);
+    return ids;
+  }
+
+  /** Gives each lease one granted TTL, as the election of a failover does. Returns false on failure. */
+  async #restart(leases: Set<bigint>): Promise<boolean> {
+    const { logger } = this.#context;
+    if (leases.size > 0)
+      await this.#tryRead((client, deadline) => renewOnce({ client, leases, logger }, deadline));
+    return leases.size === 0;
+  }
+
   async #seal({ startedMs, virtualUrls }: RehearsalKey): Promise<boolean> {
     try {
       await sealRehearsal(this.#survey.ports, this.#member, startedMs, virtualUrls.slice(0, 1));
@@ -145,16 +167,19 @@ export class OwnData {
     ]);
     const record = { ...roles, epoch, cause: 'promotion' } as const;
     const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, true, isKubernetes);
-    const nextId = (): bigint => requestId(0n);
-    const entries = [
+    await this.#propose([
       ...clearNoSpace({ sourceMembers: real.map(({ id }) => id), requestId: nextId }),
       txnAsRoot(txn, nextId()),
       putAsRoot(this.#key, encodePromotionKey(key), nextId()),
-    ].map(data => ({ type: EntryType.Normal, term: 0, index: 0, data }));
-    await ports.propose(this.#member, entries);
+    ]);
     // The first read may overtake the commit.
     await ports.awaitApplied(this.#member);
     await ports.awaitApplied(this.#member);
+  }
+
+  async #propose(requests: readonly Uint8Array[]): Promise<void> {
+    const entries = requests.map(data => ({ type: EntryType.Normal, term: 0, index: 0, data }));
+    await this.#survey.ports.propose(this.#member, entries);
   }
 
   async #readKey(client: KeyReader, serializable = false): Promise<PromotionKey | undefined> {
@@ -163,10 +188,13 @@ export class OwnData {
     return key?.standby === this.#survey.ports.clusterId ? key : undefined;
   }
 
-  async #tryRead<T>(read: (client: EtcdClient) => Promise<T>): Promise<T | undefined> {
+  async #tryRead<T>(
+    read: (client: EtcdClient, deadline: AbortSignal) => Promise<T>,
+  ): Promise<T | undefined> {
     const deadline = AbortSignal.timeout(READ_TIMEOUT_MS);
     try {
-      return await readAtAnyMember(this.#context, this.#clientPorts, read, deadline);
+      const readAt = (client: EtcdClient): Promise<T> => read(client, deadline);
+      return await readAtAnyMember(this.#context, this.#clientPorts, readAt, deadline);
     } catch (error) {
       this.#context.logger.warn({ reason: errorText(error) }, 'could not read the standby');
       return undefined;
@@ -180,4 +208,8 @@ export class OwnData {
   get #member(): Member {
     return required(this.#survey.responding[0], 'a responding member');
   }
+}
+
+function nextId(): bigint {
+  return requestId(0n);
 }

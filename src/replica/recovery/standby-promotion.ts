@@ -19,7 +19,6 @@ import {
 } from '../cluster/promotion-mark.ts';
 import { describeUnstarted } from '../cluster/standby-cluster.ts';
 import { hasUndoMark } from '../cluster/undo-mark.ts';
-import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { MAX_SKIPPED_REVISIONS, MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
 import { STATES } from '../core/state-table.ts';
@@ -49,7 +48,6 @@ const IF_REVERSED =
   'If a switchover or failback has made the other cluster the standby, name that one with --standby-peers';
 const FINISHED_OTHER =
   'an earlier run did most of this promotion, and its warnings are not known here: if in doubt, restart all clients that cache revisions';
-const EXTENDED_LEASES = `leases from before a rehearsal last up to ${EXTENDED_TTL_SECONDS} s after their last keepalive: revoke the locks of lost clients, and have the others take new leases`;
 const OWN_WRITES =
   "the standby holds a rehearsal's writes, or those of a promotion that was being undone, and lacks the source's since then";
 
@@ -311,7 +309,6 @@ export class ReplicaStandbyPromotion {
     admitIn(state, acceptIncomplete ? STANDBY_AS_IT_IS : STANDBY_ONLY, keepingClusterId(clusterId));
     this.#hasOwnData = true;
     this.#warnings.add(`${OWN_WRITES}: restart all clients that cache the source's revisions`);
-    this.#warnings.add(EXTENDED_LEASES);
     const silent = real.filter(member => !responding.includes(member));
     if (remaining.length > real.length && silent.length > 0)
       this.#warnings.add(

@@ -225,12 +225,19 @@ longTest('refuses while clients write through the standby', async () => {
 
 longTest("--standby-only promotes a rehearsal's data only with --accept-incomplete", async () => {
   await using pair = await replicating();
+  const [, lease = ''] = (await pair.source.etcdctl(['lease', 'grant', '200'])).split(' ');
+  const remaining = async (): Promise<number> =>
+    JSON.parse(await pair.ctl(['lease', 'timetolive', lease, '-w', 'json'])).ttl;
   await rehearse(pair);
+  await pair.syncer.until(({ rehearsal }) => rehearsal?.leases?.kept === 1);
+  expect(await remaining()).toBeGreaterThan(200);
   await pair.syncer.kill();
   const peers = `--standby-peers=${pair.members[0]?.peerUrl}`;
   const args = ['promote', '--accept-loss', '--standby-only', '--mode=replica', peers];
   expect((await command(pair, ...args)).output).toContain('add --accept-incomplete');
-  await succeed(pair, ...args, '--accept-incomplete');
+  expect(await succeed(pair, ...args, '--accept-incomplete')).not.toContain('last keepalive');
+  expect(await remaining()).toBeLessThanOrEqual(200);
+  expect(await pair.ctl(['lease', 'keep-alive', '--once', lease])).toContain('TTL(200)');
 
   pair.syncer.start();
   await pair.syncer.until(({ phase }) => phase === 'promoted');
