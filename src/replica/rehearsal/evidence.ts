@@ -39,6 +39,7 @@ import {
   type PromotionToUndo,
   type UndoRecord,
 } from '../records/undo-record.ts';
+import { requirePeerUrls } from './members.ts';
 
 /* Asks the standby whether it still holds the data of a promotion, for the guard before an undo. */
 
@@ -72,10 +73,11 @@ export async function readUndoEvidence(
 ): Promise<UndoEvidence> {
   const { config, logger } = context;
   const { promotion, ending, pending } = target;
+  const urls = requirePeerUrls(config.standbyPeers, promotion.standby);
   using peers = await openPeerClient(standbyPeerSettings(config), logger);
   const { http, tls: peerTls } = peers;
   const { members: listed } = await Promise.any(
-    config.standbyPeers.map(url => listStandbyAt(http, url, promotion.standby)),
+    urls.map(url => listStandbyAt(http, url, promotion.standby)),
   ).catch(({ errors }: AggregateError) => {
     throw new SyncerError('STANDBY_UNREACHABLE', errors.map(errorText).join('; '));
   });

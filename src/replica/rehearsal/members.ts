@@ -22,6 +22,13 @@ import { namesOf } from '../recovery/members.ts';
 
 const POLL_MS = 100;
 
+/** None are known after --dest-endpoints has changed, until the same cluster is found there. */
+export function requirePeerUrls(urls: readonly string[], standby: bigint): readonly string[] {
+  if (urls.length > 0) return urls;
+  const text = `cluster ${formatId(standby)} was not found at --dest-endpoints: start its members, or correct that option and restart etcd-syncer`;
+  throw new SyncerError('STANDBY_UNREACHABLE', text);
+}
+
 export async function findExtras(ports: PeerPorts, listed: readonly Member[]): Promise<Member[]> {
   const unpublished = listed.filter(member => !(member.isLearner || hasPublished(member)));
   return [

@@ -33,7 +33,13 @@ import type { PendingUndo, PromotionToUndo } from '../records/undo-record.ts';
 import { newMarkedId } from '../requests/write-hold.ts';
 import { logInAtDestination } from '../setup/destination.ts';
 import { problemOf } from '../switchover/plan.ts';
-import { describeExtra, findExtras, requireLeader, requireMembers } from './members.ts';
+import {
+  describeExtra,
+  findExtras,
+  requireLeader,
+  requireMembers,
+  requirePeerUrls,
+} from './members.ts';
 
 /* Plans an undo without changing either cluster. */
 
@@ -218,9 +224,10 @@ async function listStandby(
   { http }: PeerClient,
   { standby }: PromotionToUndo,
 ): Promise<readonly Member[]> {
-  const [view] = await discover(http, standbyPeers, STRAGGLER_MS).catch((cause: unknown) => {
+  const urls = requirePeerUrls(standbyPeers, standby);
+  const [view] = await discover(http, urls, STRAGGLER_MS).catch((cause: unknown) => {
     if (toSyncerError(cause).code !== 'SOURCE_UNREACHABLE') throw cause;
-    const text = `no member responds at ${standbyPeers.join(', ')}: start the members`;
+    const text = `no member responds at ${urls.join(', ')}: start the members`;
     throw new SyncerError('STANDBY_UNREACHABLE', text, {}, { cause });
   });
   const { clusterId, members } = required(view, "the standby's member list");
