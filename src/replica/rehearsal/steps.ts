@@ -91,6 +91,8 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   #isOffline: boolean | undefined;
   /** True if the standby's clients did not have to leave first. */
   #mayHaveClients: boolean;
+  /** True once the saved copy may have keys that the standby no longer has. */
+  #mayHaveShrunk: boolean;
 
   constructor(host: OperationHost, options: UndoOptions) {
     const { promotion, pending } = options;
@@ -106,6 +108,8 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     this.#saved = pending.saved;
     this.#unsaved = pending.unsaved;
     this.#warning = pending.warning;
+    this.#mayHaveShrunk =
+      this.undoes === 'rehearsal' && (pending.saved ?? pending.unsaved) !== undefined;
     this.#epoch = pending.epoch;
     this.#revision = pending.revision;
     this.#isOffline = pending.isOffline;
@@ -154,7 +158,12 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   }
 
   async discard(): Promise<void> {
-    this.#saved = this.#unsaved = this.#revision = this.#isOffline = undefined;
+    this.#revision = this.#isOffline = undefined;
+    if (this.#mayHaveShrunk) {
+      const text = "the rollback cannot restore the test's keys that the undo has deleted";
+      return this.#context.logger.warn({ copy: this.#saved?.folder }, text);
+    }
+    this.#saved = this.#unsaved = undefined;
     // Another instance may have overwritten the standby, which makes this the only copy.
     if (this.#isOvertaken) return;
     await rm(this.#options.folder, { recursive: true, force: true });
@@ -298,9 +307,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   async #save(signal: AbortSignal): Promise<void> {
     const from = required(this.#fenced, 'the fenced member');
-    // An earlier process may have saved the test's keys, and then deleted them in `#shrink`.
-    const isSaved = this.undoes === 'rehearsal' && (this.#saved ?? this.#unsaved) !== undefined;
-    if (!isSaved) await this.#copy(from, signal);
+    if (!this.#mayHaveShrunk) await this.#copy(from, signal);
     this.#revision = Math.max(this.#saved?.revision ?? 0, from.revision);
     const watchers = this.#isFailover
       ? 0
@@ -336,6 +343,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     if (full.length === 0) return;
     await this.record('saving');
     await cluster.unfence(signal);
+    this.#mayHaveShrunk = true;
     cluster.waitingFor = () => "the standby to free the space that the rehearsal's writes take";
     this.#warning = await shrink(this.#context, full, this.#options.promotion.openRevision, signal);
     this.#revision = (await cluster.fence(signal)).revision;
