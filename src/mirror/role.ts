@@ -2,6 +2,7 @@ import { needsNewLearner } from '../base/errors/codes/learner.ts';
 import {
   ERROR_CODES,
   type ErrorCode,
+  isAboutDestination,
   isAboutSource,
   isFatalSourceError,
 } from '../base/errors/error-codes.ts';
@@ -199,7 +200,7 @@ function afterRehearsalFailure(
   if (!isAttempt(role)) return undefined;
   // The checkpoint has revealed a rehearsal that this instance did not know of.
   if (cause.details.isRehearsal === true) return { role: receiving(facts) };
-  const isAtStandby = facts.isRehearsing && cause.code.startsWith('DEST_');
+  const isAtStandby = facts.isRehearsing && isAboutDestination(cause.code);
   return isAtStandby ? { role: REHEARSING, report: cause } : undefined;
 }
 

@@ -9,6 +9,7 @@ import { loadConfig } from '../../src/config/load.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { saveChanges } from '../../src/old-source/save.ts';
 import { saveRehearsal, saveWarnings } from '../../src/old-source/save-rehearsal.ts';
+import { useFakeClock } from '../kit/clock.ts';
 
 const LARGER_THAN_ANY_DISK = 2 ** 52;
 
@@ -45,8 +46,7 @@ test('another error stops an undo, but not a failover', async () => {
 
 test('a save that hangs is given up once a failover has waited for it', async () => {
   const options = await optionsWith(() => new Promise(() => undefined));
-  vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+  useFakeClock();
   let isFailover = false;
   const saving = saveRehearsal(options, () => isFailover);
   await vi.advanceTimersByTimeAsync(60_000);

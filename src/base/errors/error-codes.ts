@@ -64,6 +64,10 @@ export function isAboutSource(code: ErrorCode): boolean {
   return ['source', 'learner'].includes(ERROR_CODES[code].about);
 }
 
+export function isAboutDestination(code: ErrorCode): boolean {
+  return ERROR_CODES[code].about === 'destination';
+}
+
 /** True if the source, or the connection to it (including TLS), can cause this error. */
 export function isSourceFailure(code: ErrorCode): boolean {
   return isAboutSource(code) || ERROR_CODES[code].about === 'connection';

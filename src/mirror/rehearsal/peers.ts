@@ -1,5 +1,5 @@
 import * as z from 'zod';
-import { isRetried } from '../../base/errors/error-codes.ts';
+import { isAboutDestination, isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { replyJson } from '../../base/http/reply.ts';
 import { withTimeout } from '../../base/util/pause.ts';
@@ -88,7 +88,7 @@ export class RehearsalPeers implements ElectionFallback {
   }
 
   async excuses({ code }: SyncerError): Promise<boolean> {
-    if (!code.startsWith('DEST_') || code === 'DEST_PROMOTED') return false;
+    if (!isAboutDestination(code) || code === 'DEST_PROMOTED') return false;
     const fetching = this.#fetchRecord();
     // An ordinary takeover must not wait for an instance that is gone.
     if (!isRetried(code)) await fetching;

@@ -1,3 +1,4 @@
+import { isAboutDestination } from '../../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { retry } from '../../../base/util/retry.ts';
 import type { Context } from '../../../config/context.ts';
@@ -192,7 +193,7 @@ export class SharedLearnerPeriod {
     } catch (cause) {
       const { code, message } = toSyncerError(cause);
       const rehearsal =
-        code.startsWith('DEST_') && (await localRehearsal(this.#context.config.dataDir).read());
+        isAboutDestination(code) && (await localRehearsal(this.#context.config.dataDir).read());
       if (!rehearsal) throw cause;
       const { learner } = rehearsal;
       if (
