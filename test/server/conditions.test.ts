@@ -244,6 +244,12 @@ test.each<[ConditionName, Condition['state'], string, Status, string?]>([
   },
 );
 
+test('a full disk during a rehearsal is not said to prevent a promotion', () => {
+  const status: Status = { ...workspace({ free_bytes: 0 }), phase: 'rehearsing' };
+  const condition = conditionsOf(status, NOW_MS).find(({ code }) => code === 'DISK_SPACE');
+  expect(condition?.evidence).toMatch(/^the data directory has only .* for the source's changes/);
+});
+
 test('the verdict names the first unmet condition, and lists the others with the age of stale evidence', () => {
   const status = {
     ...audit({ changed_keys: 1, examples: ['k'] }),

@@ -262,7 +262,11 @@ function checkPromotionNeeds(status: Status): ReturnType<Check> {
   const { workspace, replica, config_error } = status;
   const needed = PROMOTION_BYTES + (replica?.database_bytes ?? 0);
   const free = formatBytes(workspace?.free_bytes ?? 0);
-  const shortage = `a promotion needs ${formatBytes(needed)} in the data directory to save the old source's writes too, and it has ${free} free`;
+  // A rehearsal keeps a ballast file for its end.
+  const shortage =
+    status.phase === 'rehearsing'
+      ? `the data directory has only ${free} free, which may be too little for the source's changes and for a copy of the test's writes`
+      : `a promotion needs ${formatBytes(needed)} in the data directory to save the old source's writes too, and it has ${free} free`;
   return [
     workspace?.failure !== undefined &&
       coded(status, 'DATA_DIR', `a promotion could not write its files: ${workspace.failure}`),
