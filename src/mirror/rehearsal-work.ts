@@ -54,10 +54,13 @@ export class RehearsalWork {
     this.#context.logger.warn({ started_at }, 'replication waits for the end of a rehearsal');
     try {
       for (; !attempt.hasEnded; await sleep(POLL_MS)) {
-        if (this.#tracker.current === undefined) return 'rehearsal-ended';
+        const { current } = this.#tracker;
+        if (current === undefined) return 'rehearsal-ended';
         const request = this.request(attempt);
         if (request !== undefined && request !== 'dry run') return 'requested';
-        this.#leases ??= attempt.receiver && new RehearsalLeases(this.#context, attempt.receiver);
+        this.#leases ??=
+          attempt.receiver &&
+          new RehearsalLeases(this.#context, attempt.receiver, current.checkpoint);
       }
       return undefined;
     } finally {

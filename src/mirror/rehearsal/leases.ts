@@ -1,8 +1,5 @@
-import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { startRepeating } from '../../base/util/pause.ts';
-import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { RehearsalCheckpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import {
   InheritedLeases,
@@ -10,6 +7,7 @@ import {
   type RehearsalProof,
 } from '../../clusters/inherited-leases/inherited-leases.ts';
 import { pollSource } from '../../clusters/inherited-leases/poll-source.ts';
+import { findObjection } from '../../clusters/overwrite/guard.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseKeys } from '../../etcd/client/leases.ts';
@@ -17,6 +15,7 @@ import { readSnapshotLeases } from '../../storage/snapshot/snapshot-leases.ts';
 import type { Pipeline } from '../pipeline/pipeline.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { scanBacklog } from './ended-leases.ts';
+import { readEvidence } from './evidence.ts';
 
 const DEADLINE_MS = 5_000;
 
@@ -24,13 +23,14 @@ const DEADLINE_MS = 5_000;
 export class RehearsalLeases implements AsyncDisposable {
   readonly #context: Context;
   readonly #pipeline: Pipeline;
+  readonly #checkpoint: RehearsalCheckpoint;
   readonly #running: AsyncDisposable;
   #leases: InheritedLeases | undefined;
-  #checkpoint: Checkpoint | undefined;
 
-  constructor(context: Context, pipeline: Pipeline) {
+  constructor(context: Context, pipeline: Pipeline, checkpoint: RehearsalCheckpoint) {
     this.#context = context;
     this.#pipeline = pipeline;
+    this.#checkpoint = checkpoint;
     this.#running = startRepeating(signal => this.#run(signal), 0);
   }
 
@@ -58,7 +58,7 @@ export class RehearsalLeases implements AsyncDisposable {
       },
       list: () => this.#list(),
       findEnded: reader ? scanBacklog(pipeline, reader, reading) : pollSource(connectToSource),
-      prove: client => this.#prove(client),
+      prove: client => this.#prove(client, signal),
       mayRevoke: (client, id) => this.#mayRevoke(client, id),
       isSuspended: () => reading.aborted,
       logger: this.#context.logger,
@@ -80,13 +80,14 @@ export class RehearsalLeases implements AsyncDisposable {
     return snapshot && (await readSnapshotLeases(snapshot)).keys();
   }
 
-  async #prove(client: EtcdClient): Promise<RehearsalProof> {
-    const prefix = utf8ToByteString(this.#context.config.checkpointPrefix);
-    const key = checkpointKey(prefix, this.#pipeline.source.identity.clusterId);
-    const { checkpoint } = await readCheckpoint(client, key);
-    if (checkpoint === undefined) return 'unproven';
-    this.#checkpoint = checkpoint;
-    return isRehearsing(checkpoint) ? 'proven' : 'over';
+  /** Uses the undo's evidence, since a test may have deleted the checkpoint or put back an old one. */
+  async #prove(client: EtcdClient, signal: AbortSignal): Promise<RehearsalProof> {
+    const standby = { context: this.#context, client, checkpoint: this.#checkpoint, signal };
+    const found = await readEvidence(standby);
+    if (found === undefined) return 'over';
+    const objection = findObjection(found.evidence);
+    if (objection === undefined) return 'proven';
+    return objection.kind === 'primary' ? 'over' : 'unproven';
   }
 
   async #mayRevoke(client: EtcdClient, id: bigint): Promise<boolean> {
