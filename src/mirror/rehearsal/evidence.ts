@@ -32,7 +32,7 @@ import { isRolledBack } from './standby-keys.ts';
 
 const STANDBY_ONLY = z.object({ format: z.literal(STANDBY_ONLY_FORMAT_VERSION) });
 /** What an operator puts into the checkpoint's key to promote without etcd-syncer. */
-const MANUAL_PROMOTION = 'promoted manually';
+export const MANUAL_PROMOTION = 'promoted manually';
 
 /** A standby that was promoted, in earnest or for a rehearsal. */
 export interface PromotedStandby {

@@ -21,6 +21,7 @@ import { findLastSeen, type KeyReader } from '../../../etcd/client/last-seen.ts'
 import { keysUnder } from '../../../etcd/client/prefix.ts';
 import { Writer } from '../../../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../../../etcd/wire/txn-encode.ts';
+import { MANUAL_PROMOTION } from '../../rehearsal/evidence.ts';
 import { fullComparisonMark } from '../../writer/validate-checkpoint.ts';
 
 /*
@@ -44,6 +45,8 @@ export interface StoredRecord {
   readonly checkpoint: Checkpoint | undefined;
   /** True while a standby-only promotion is unfinished. */
   readonly isWrapped: boolean;
+  /** True if an operator has promoted the standby by overwriting the key. */
+  readonly isManual: boolean;
   readonly stage: Stage;
   /** It is left out of `checkpoint`. */
   readonly rehearsal?: Rehearsing;
@@ -65,6 +68,7 @@ export async function readRecord(
     key,
     version: toNumber(found?.version),
     isWrapped,
+    isManual: Buffer.from(value).includes(MANUAL_PROMOTION),
     stage: stageOf(checkpoint),
   };
   if (checkpoint?.opening?.kind !== 'rehearsing') return { ...stored, checkpoint };
@@ -123,7 +127,9 @@ export async function findRecord(
   const ifReadable = (records: StoredRecord[]): StoredRecord[] | undefined =>
     records.some(({ checkpoint }) => checkpoint) ? records : undefined;
   const current = await list(client);
-  if (ifReadable(current)) return onlyRecord(current, prefix);
+  // After a manual promotion, the keys that are newer than the rehearsal are those of real clients.
+  if (ifReadable(current) || current.some(({ isManual }) => isManual))
+    return onlyRecord(current, prefix);
   const last = await findLastSeen(client, fromByteString(prefix), past =>
     list(past).then(ifReadable),
   );
