@@ -2,9 +2,12 @@
 
 import { expect, test } from 'vitest';
 import type { Status } from '../../src/server/status/status.ts';
+import { freePort } from '../kit/ports.ts';
 import { isRehearsing, REHEARSE, run, startPair, UNDO } from './rehearsal-kit.ts';
 
 const CONFIRM = ['promote', '--confirm-cleanup'];
+const STANDBY_ONLY = ['promote', '--accept-loss', '--standby-only', '--dry-run'];
+const OWN_KEYS = '__etcd_syncer__/';
 
 const isGood = ({ verdict }: Status): boolean => verdict?.state === 'good';
 const warnsOf =
@@ -43,9 +46,8 @@ test("a dedicated standby loses the test's additions, and later keys are reporte
   await syncer.kill('SIGTERM');
   await source.members[0]?.stop('SIGKILL');
   await run(standby, 'put later test');
-  const failover = ['promote', '--accept-loss'];
-  expect(await command([...failover, '--standby-only', '--dry-run'])).toContain('test has left');
-  expect(await command(failover)).toContain('key "late", key "later"');
+  expect(await command(STANDBY_ONLY)).toContain('(key "late", key "later")');
+  expect(await command(['promote', '--accept-loss'])).toContain('key "late", key "later"');
 }, 240_000);
 
 test.each([[['--prefix=k/']], [['--on-nonempty=merge', '--auth=skip', '--source=watch']]])(
@@ -76,3 +78,47 @@ test.each([[['--prefix=k/']], [['--on-nonempty=merge', '--auth=skip', '--source=
   },
   240_000,
 );
+
+test("a learner and later users are named, but not the source's users or an election's lease", async () => {
+  await using pair = await startPair(['--prefix=k/']);
+  const { source, standby, syncer, command } = pair;
+  await run(source, 'put k/a source');
+  await run(standby, 'user add local:pw');
+  syncer.start();
+  await syncer.caughtUp();
+  await command(REHEARSE);
+  await syncer.until(isRehearsing);
+  const [, lease] = (await standby.etcdctl(['lease', 'grant', '900'])).split(' ');
+  await run(standby, `put ${OWN_KEYS}another/leader x --lease=${lease}`);
+  await run(standby, `member add extra --learner --peer-urls=http://127.0.0.1:${await freePort()}`);
+  expect(await command(UNDO)).toMatch(/another client: learner \w+, which can block a failback/);
+
+  await run(source, 'user add real:pw', 'put k/b source');
+  await syncer.caughtUp();
+  await run(standby, 'user add late:pw', 'role add lates', 'put k/late test');
+  await syncer.until(warnsOf(/\(user "late", role "lates", key "k\/late", learner \w+,/));
+  await syncer.kill('SIGTERM');
+  expect(await command(STANDBY_ONLY)).toMatch(/\(key "k\/late", learner .*, and others\)/);
+}, 240_000);
+
+test('without the checkpoint, leases still end and leftovers are named, until a manual promotion', async () => {
+  await using pair = await startPair([]);
+  const { source, standby, syncer, command } = pair;
+  const [, lease] = (await source.etcdctl(['lease', 'grant', '900'])).split(' ');
+  await run(source, 'put a source', `put service up --lease=${lease}`);
+  syncer.start();
+  await syncer.caughtUp();
+  await command(REHEARSE);
+  await syncer.until(isRehearsing);
+  const checkpoint = OWN_KEYS + (await syncer.status())?.source.cluster_id;
+  await run(standby, 'put b test', 'user add tester:pw');
+  expect(await standby.etcdctl(['del', checkpoint])).toBe('1\n');
+  await run(source, `lease revoke ${lease}`);
+  await expect.poll(() => standby.etcdctl(['get', 'service']), { timeout: 60_000 }).toBe('');
+
+  await syncer.kill('SIGTERM');
+  const asItIs = [...STANDBY_ONLY, '--accept-incomplete'];
+  expect(await command(asItIs)).toContain('(user "tester", key "b")');
+  await standby.etcdctl(['put', checkpoint, 'promoted manually']);
+  expect(await command(asItIs)).not.toContain('key "b"');
+}, 240_000);

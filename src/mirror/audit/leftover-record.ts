@@ -23,6 +23,9 @@ const RECORD = z.object({
   /** What was added during the rehearsal and not removed: see `digestOf`. */
   auth: z.array(z.string()),
   leases: LEASE_IDS,
+  /** What the standby had before the rehearsal, if known: digests of users and roles, and IDs in hex. */
+  names: z.array(z.string()).optional(),
+  learners: z.array(z.string()).optional(),
 });
 
 export type LeftoverRecord = Omit<z.infer<typeof RECORD>, 'format'>;
@@ -59,6 +62,8 @@ export class LeftoverStore {
       revision: Math.min(record.revision, earlier.revision),
       auth: union('auth'),
       leases: union('leases'),
+      names: earlier.names ?? record.names,
+      learners: earlier.learners ?? record.learners,
     };
     await this.#client.put({ key: this.#key, value: Buffer.from(JSON.stringify(merged)) });
   }

@@ -11,13 +11,14 @@ import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import type { Change } from '../../old-source/change.ts';
 import type { LeftoverStatus } from '../../server/status/fields/cleanup-status.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
-import { describeItem, digestOf, itemsOf, readAuthStore } from './auth-items.ts';
+import { findKeptAuth, findNewLearners, findNewNames } from './additions.ts';
+import { describeItem, digestOf, itemsOf } from './auth-items.ts';
 import { isCleanAt, type LeftoverRecord, LeftoverStore } from './leftover-record.ts';
 import { type CheckpointAccess, writerOf } from './marks.ts';
 import type { States } from './suspects.ts';
 
 /** Of each kind. Further keys are searched for once these are gone. */
-const NAMES_SHOWN = 10;
+export const NAMES_SHOWN = 10;
 const MAX_NAME_BYTES = 200;
 /** Reading users and roles takes a raft entry for each. */
 const AUTH_INTERVAL_MS = 10_000;
@@ -31,7 +32,7 @@ export interface LeftoverOptions extends CheckpointAccess {
 
 /**
  * Tracks what the standby has gained since a rehearsal began, and the source lacks: what the undo had
- * to leave, and keys that a client has put since. It deletes nothing.
+ * to leave, and the keys, users, roles and learners that a client has added since. It deletes nothing.
  */
 export class Leftovers {
   /** True while there may be keys that `add` was not given. */
@@ -40,11 +41,12 @@ export class Leftovers {
   readonly prefixes: readonly ByteString[];
   status: LeftoverStatus | undefined;
   readonly #options: LeftoverOptions;
-  readonly #record: LeftoverRecord;
+  #record: LeftoverRecord;
   readonly #skipsAuth: boolean;
   readonly #keys = new Set<ByteString>();
   #leases: readonly bigint[];
   #auth: readonly string[] = [];
+  #learners: readonly string[] = [];
   #authDueMs = 0;
 
   /** Returns undefined unless a rehearsal has ended, and its cleanup is not confirmed. */
@@ -95,8 +97,17 @@ export class Leftovers {
     await this.#verifyKeys();
     if (this.needsScan && this.#keys.size === 0) await this.#scan();
     await this.#verifyLeases();
-    await this.#verifyAuth();
-    const found = summarize(this.#auth, [...this.#keys], this.#leases);
+    if (performance.now() >= this.#authDueMs) {
+      await this.#verifyAuth();
+      this.#learners = await findNewLearners(this.#options.client, this.#record);
+      this.#authDueMs = performance.now() + AUTH_INTERVAL_MS;
+    }
+    const found = summarize({
+      auth: this.#auth,
+      keys: [...this.#keys],
+      leases: this.#leases,
+      learners: this.#learners,
+    });
     this.status = found && { ...found, more: found.more || this.needsScan };
   }
 
@@ -139,17 +150,25 @@ export class Leftovers {
   }
 
   async #verifyAuth(): Promise<void> {
-    if (this.#record.auth.length === 0 || performance.now() < this.#authDueMs) return;
-    const { client, states, filter, signal } = this.#options;
-    const existing = await unlessDenied(readAuthStore(client));
+    const { client } = this.#options;
+    // The source may add or delete a user during the read.
+    const before = this.#replicatedAuth();
+    const kept = await findKeptAuth(client, this.#record);
+    const added = await findNewNames(client, this.#record);
+    const replicated = new Set([...before, ...this.#replicatedAuth()]);
+    const left = [...(kept ?? []), ...added].filter(item => !replicated.has(digestOf(item)));
+    this.#auth = kept ? left.map(describeItem) : ['users or roles that --dest-user may not read'];
+    // From now on, the two lists of names are enough.
+    if (this.#auth.length === 0) this.#record = { ...this.#record, auth: [] };
+  }
+
+  #replicatedAuth(): string[] {
+    const { states, filter, signal } = this.#options;
     signal.throwIfAborted();
-    const replicated = this.#skipsAuth ? [] : itemsOf(renamedAuth(states.resolved.auth, filter));
-    const added = new Set(this.#record.auth);
-    for (const item of replicated) added.delete(digestOf(item));
-    const left = existing && itemsOf(existing).filter(item => added.has(digestOf(item)));
-    this.#auth = left?.map(describeItem) ?? ['users or roles that --dest-user may not read'];
-    this.#authDueMs =
-      this.#auth.length > 0 ? performance.now() + AUTH_INTERVAL_MS : Number.POSITIVE_INFINITY;
+    if (this.#skipsAuth) return [];
+    return [states.confirmed, states.resolved].flatMap(({ auth }) =>
+      itemsOf(renamedAuth(auth, filter)).map(digestOf),
+    );
   }
 }
 
@@ -173,16 +192,21 @@ export async function findKeys(
   return keys;
 }
 
+export interface Found {
+  auth?: readonly string[];
+  keys?: readonly ByteString[];
+  leases?: readonly bigint[];
+  learners?: readonly string[];
+}
+
 /** Returns undefined if there is nothing to name. */
-export function summarize(
-  auth: readonly string[],
-  keys: readonly ByteString[],
-  leases: readonly bigint[],
-): LeftoverStatus | undefined {
+export function summarize(found: Found): LeftoverStatus | undefined {
+  const { auth = [], keys = [], leases = [], learners = [] } = found;
   const kinds = [
     auth,
     keys.map(key => `key ${quote(key.slice(0, MAX_NAME_BYTES))}`),
     leases.map(id => `lease ${id.toString(16)}`),
+    learners.map(id => `learner ${id}, which can block a failback`),
   ];
   const names = kinds.flatMap(each => each.slice(0, NAMES_SHOWN));
   return names.length === 0 ? undefined : { names, more: names.length < kinds.flat().length };

@@ -2,23 +2,22 @@ import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
 import { describeLeftovers } from '../../server/status/fields/cleanup-status.ts';
 import { ForeignWrites } from '../audit/foreign-writes.ts';
-import { isCleanAt, LeftoverStore } from '../audit/leftover-record.ts';
 import { type LeftoverOptions, Leftovers } from '../audit/leftovers.ts';
-import { type CheckpointAccess, hasOtherWrites, readMarks } from '../audit/marks.ts';
+import { readMarks } from '../audit/marks.ts';
 
 /* A promotion looks for a test's leftovers itself, because the audit does not run without the source. */
 
 /** Clients may be waiting. */
-const TIMEOUT_MS = 2_000;
-const UNKNOWN = "the standby may have keys, users or roles that a rehearsal's test has left";
+export const SEARCH_TIMEOUT_MS = 2_000;
+export const UNKNOWN_LEFTOVERS =
+  "the standby may have keys, users or roles that a rehearsal's test has left";
 
 /** Returns a warning, if one is due. Never rejects. */
 export async function checkLeftovers(options: LeftoverOptions): Promise<string | undefined> {
   const { client, checkpointKey } = options;
-  const signal = withTimeout(options.signal, TIMEOUT_MS);
+  const signal = withTimeout(options.signal, SEARCH_TIMEOUT_MS);
   let leftovers: Leftovers | undefined;
   const search = async (): Promise<void> => {
     const { checkpoint } = await readCheckpoint(client, checkpointKey);
@@ -38,19 +37,6 @@ export async function checkLeftovers(options: LeftoverOptions): Promise<string |
     return leftovers?.status && describeLeftovers(leftovers.status);
   } catch (error) {
     // The promotion itself reports a standby that does not respond at all.
-    return leftovers && `${UNKNOWN} (the search did not finish: ${errorText(error)})`;
+    return leftovers && `${UNKNOWN_LEFTOVERS} (the search did not finish: ${errorText(error)})`;
   }
-}
-
-/** For --standby-only, which has no state to tell a test's keys from the source's. */
-export async function suspectLeftovers(
-  access: CheckpointAccess,
-  checkpoint: Checkpoint | undefined,
-): Promise<string[]> {
-  const record = await new LeftoverStore(access.client, access.checkpointKey).read(checkpoint);
-  if (record === undefined) return [];
-  const { audited } = checkpoint ?? {};
-  const isAudited =
-    isCleanAt(audited, record) && !hasOtherWrites(audited, (await readMarks(access)).current);
-  return isAudited && record.auth.length === 0 ? [] : [UNKNOWN];
 }

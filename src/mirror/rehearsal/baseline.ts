@@ -4,8 +4,9 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
+import { listLearners, nameItems } from '../audit/additions.ts';
 import { type AuthItem, digestOf, itemsOf, readAuthStore } from '../audit/auth-items.ts';
-import { LEASE_IDS } from '../audit/leftover-record.ts';
+import { LEASE_IDS, type LeftoverRecord } from '../audit/leftover-record.ts';
 
 /** A longer list is omitted, so that the record fits into one request. */
 const MAX_LISTED = 10_000;
@@ -20,12 +21,21 @@ export const BASELINE = z.object({
   /** The digests of the users' roles and of the roles' permissions. */
   grants: z.array(z.string()).optional(),
   leases: LEASE_IDS.optional(),
+  learners: z.array(z.string()).optional(),
 });
 
 export type Baseline = z.infer<typeof BASELINE>;
 
 export async function readBaseline(client: EtcdClient): Promise<Baseline> {
-  return baselineOf(await readAuthStore(client), await leaseIds(client));
+  const baseline = baselineOf(await readAuthStore(client), await leaseIds(client));
+  return { ...baseline, learners: await listLearners(client) };
+}
+
+/** The part of a baseline that outlasts the undo. */
+export function knownAt(before: Baseline | undefined): Pick<LeftoverRecord, 'names' | 'learners'> {
+  if (before === undefined) return {};
+  const names = nameItems(before.users, before.roles).map(digestOf);
+  return { names: names.length > MAX_LISTED ? undefined : names, learners: before.learners };
 }
 
 export function baselineOf(auth: AuthState, leases: readonly bigint[]): Baseline {

@@ -10,12 +10,13 @@ import { toBigInt, toNumber } from '../../etcd/client/int64.ts';
 import { leaseIds, leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { CONFIRM_CLEANUP, listNames } from '../../server/status/fields/cleanup-status.ts';
+import { findNewLearners } from '../audit/additions.ts';
 import { type AuthItem, describeItem, digestOf, readAuthStore } from '../audit/auth-items.ts';
 import { LeftoverStore } from '../audit/leftover-record.ts';
 import { ALL_KEYS, findKeys, summarize } from '../audit/leftovers.ts';
 import { readMarks } from '../audit/marks.ts';
 import { type Ownership, ownershipOf } from '../writer/ownership.ts';
-import { addedSince, type Baseline, removableSince } from './baseline.ts';
+import { addedSince, type Baseline, knownAt, removableSince } from './baseline.ts';
 import { keyOf, type PromotedStandby } from './evidence.ts';
 import { RehearsalMarker } from './marker.ts';
 
@@ -46,8 +47,13 @@ export class Cleanup {
   /** Returns the warnings for the plan, and changes nothing. */
   async describe(): Promise<string[]> {
     const { auth, leases } = await this.#sort();
-    const removed = summarize(auth.removed.map(describeItem), [], leases.removed);
-    const kept = summarize(auth.kept.map(describeItem), await this.#findKeptKeys(), leases.kept);
+    const removed = summarize({ auth: auth.removed.map(describeItem), leases: leases.removed });
+    const kept = summarize({
+      auth: auth.kept.map(describeItem),
+      keys: await this.#findKeptKeys(),
+      leases: leases.kept,
+      learners: await findNewLearners(this.#standby.client, this.#before),
+    });
     const advice = this.#isRehearsal
       ? `. Delete what the test made, or accept it afterwards with ${CONFIRM_CLEANUP}`
       : '';
@@ -73,6 +79,7 @@ export class Cleanup {
       version: this.#ownership.leases ? 0 : current.version + 1,
       auth: auth.kept.map(digestOf),
       leases: leases.kept.map(String),
+      ...knownAt(this.#before),
     });
   }
 
@@ -135,6 +142,8 @@ export class Cleanup {
     const added = (await leaseIds(client)).filter(id => !known.has(id));
     await inParallel(added, REQUESTS_IN_FLIGHT, async id => {
       const keys = await leaseKeys(client, id);
+      // An instance that was elected during the rehearsal has such a lease.
+      if (keys?.some(key => key.startsWith(this.#filter.checkpointPrefix))) return;
       const isTests = keys?.length === 0 ? isDedicated : keys?.every(key => this.#owns(key, id));
       sorted[isTests ? 'removed' : 'kept'].push(id);
     });

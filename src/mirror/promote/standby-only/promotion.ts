@@ -8,7 +8,6 @@ import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts'
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { retry } from '../../../base/util/retry.ts';
-import { checkpointKey } from '../../../checkpoint/checkpoint.ts';
 import { promotionOf } from '../../../checkpoint/opening.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import { freeQuota, WOULD_FREE_QUOTA } from '../../../clusters/free-quota.ts';
@@ -28,12 +27,12 @@ import { RehearsalMarker } from '../../rehearsal/marker.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
 import { announcePrimary } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
-import { suspectLeftovers } from '../leftover-check.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { PromotionReadiness } from '../readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
 import { findAlarm } from '../standby-facts.ts';
 import { findInstance } from './find-instance.ts';
+import { LeftoverSearch } from './leftovers.ts';
 import { type PromotionLock, tryLock } from './lock.ts';
 import { findRecord, readRecord, replaceRecord, type StoredRecord } from './record.ts';
 import { StandbyData } from './standby-data.ts';
@@ -153,8 +152,7 @@ export class StandbyOnlyPromotion {
     this.#wasOpen = this.#isOpen;
     try {
       if (!this.#wasOpen) {
-        const access = { client, checkpointKey: checkpointKey(this.#prefix, stored.clusterId) };
-        const leftovers = await suspectLeftovers(access, stored.checkpoint);
+        const leftovers = await new LeftoverSearch(client, stored, this.#prefix).run(stopped);
         const checking = checkDestinationCompaction(this.#context, undefined, stopped);
         await this.#promote(client, AbortSignal.any([stopped, this.#cancelled.signal]));
         this.#sideWarnings = [...this.#sideWarnings, ...leftovers, ...(await checking)];
