@@ -25,21 +25,47 @@ export async function saveFirstBase(
   signal: AbortSignal,
 ): Promise<readonly string[]> {
   const { cluster, node, seeder } = session;
-  const reasons = new Set<string>();
-  for (const member of cluster.real.filter(({ id }) => node.leader.isFollowing(id))) {
-    try {
-      await saveFrom(context, session, member, signal);
-      return [];
-    } catch (error) {
-      signal.throwIfAborted();
-      reasons.add(errorText(error));
-    }
-  }
-  const reason = [...reasons].join('; ') || 'none is connected';
+  const members = cluster.real.filter(({ id }) => node.leader.isFollowing(id));
+  const reason =
+    (await compareMembers(context, session, members).catch(errorText)) ??
+    (await saveFromAny(context, session, members, signal));
+  if (reason === undefined) return [];
+  signal.throwIfAborted();
   const text = `no member of the standby could supply a snapshot (${reason}), so the source has to send one`;
   context.logger.warn(text);
   await seeder.save();
   return [text];
+}
+
+/** The undo would copy one member's divergence to all, and only the source can say which is right. */
+async function compareMembers(
+  { logger }: Context,
+  { clientPorts, cluster, hashes }: ReplicaSession,
+  members: readonly Member[],
+): Promise<string | undefined> {
+  if (members.length < 2) return undefined;
+  const ports = new PeerPorts(clientPorts.http, cluster.clusterId, logger);
+  return await hashes.findDisagreement(members, member => ports.awaitApplied(member));
+}
+
+/** Returns the reasons if every member has failed. */
+async function saveFromAny(
+  context: Context,
+  session: ReplicaSession,
+  members: readonly Member[],
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const reasons = new Set<string>();
+  for (const member of members) {
+    signal.throwIfAborted();
+    try {
+      await saveFrom(context, session, member, signal);
+      return undefined;
+    } catch (error) {
+      reasons.add(errorText(error));
+    }
+  }
+  return [...reasons].join('; ') || 'none is connected';
 }
 
 async function saveFrom(
@@ -51,8 +77,12 @@ async function saveFrom(
   const { clientPorts, cluster, seeder } = session;
   // The log may no longer have the entries that a lagging member has yet to apply.
   await new PeerPorts(clientPorts.http, cluster.clusterId, context.logger).awaitApplied(member);
-  const convert = async (file: string): Promise<void> =>
+  const convert = async (file: string): Promise<void> => {
     await relabel(file, await sourceIdentityOf(file, session), signal);
+    // A difference that was known earlier has refused the rehearsal.
+    if (session.readiness.hasDifference)
+      throw new SyncerError('STANDBY_DIFFERS', "its data differs from the source's");
+  };
   using ports = new ClientPorts(context, clientPorts);
   await tryEachPort(await ports.findFor(member), (client, port) =>
     seeder.saveFromStandby({ client, sizes: sizesAt(port), signal }, convert),

@@ -184,6 +184,36 @@ export class HashChecker {
     );
   }
 
+  /**
+   * Compares members of the standby with each other, without asking the source. Returns their hashes
+   * if those differ, and throws if they cannot be compared.
+   *
+   * @param catchUp must wait until the member has applied what the standby has committed
+   */
+  async findDisagreement(
+    members: readonly Member[],
+    catchUp: (member: Member) => Promise<void>,
+  ): Promise<string | undefined> {
+    const hashAll = async (revision: number): Promise<Hash[]> => {
+      await Promise.all(members.map(catchUp));
+      const { standby } = this.#options;
+      return await Promise.all(members.map(member => this.#fetchHash(standby, member, revision)));
+    };
+    const agreeOn = (field: keyof Hash, hashes: readonly Hash[]): boolean =>
+      new Set(hashes.map(each => each[field])).size === 1;
+    for (let attempt = 0; attempt < MAX_FAILURES; attempt += 1) {
+      let hashes = await hashAll(0);
+      const revision = Math.max(...hashes.map(each => each.revision));
+      // This fails if the revision has been compacted meanwhile.
+      if (!agreeOn('revision', hashes)) hashes = await hashAll(revision).catch(() => []);
+      if (!agreeOn('compacted', hashes)) continue;
+      if (agreeOn('hash', hashes)) return undefined;
+      const list = members.map(({ name }, i) => `${name} has ${hashes[i]?.hash}`).join(', ');
+      return `the members' hashes differ at revision ${revision}: ${list}`;
+    }
+    throw new Error("the members' hashes covered different revisions in each attempt");
+  }
+
   /** Compares hashes until the signal is aborted. */
   async run(): Promise<void> {
     const { standby, isFollowing, signal, intervalSeconds } = this.#options;

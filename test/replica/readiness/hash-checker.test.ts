@@ -41,3 +41,23 @@ test('a member that is not seeded yet is not compared, but its revision counts',
   await running;
   expect(onDiverged).not.toHaveBeenCalled();
 });
+
+test.each([
+  [1, undefined],
+  [2, "the members' hashes differ at revision 9: m0 has 1, m1 has 2"],
+])('members are compared at one revision, without the source (hash %i)', async (hash, expected) => {
+  const standby = clusterOf({ hash: 1, revision: 5 }, { hash, revision: 9 });
+  const get = vi.spyOn(standby.http, 'get');
+  const checker = new HashChecker({
+    source: clusterOf(),
+    standby,
+    isFollowing: () => true,
+    intervalSeconds: 0,
+    logger: pino({ enabled: false }),
+    report: vi.fn(),
+    onDiverged: vi.fn(),
+    signal: new AbortController().signal,
+  });
+  expect(await checker.findDisagreement(standby.members(), async () => undefined)).toBe(expected);
+  expect(String(get.mock.lastCall?.[2])).toBe('{"revision":9}');
+});
