@@ -17,7 +17,7 @@ function sharedFilesOf(dataDir: DataDir): readonly AtomicFile<string>[] {
   const markers = [sourceDiverged, standbyDiverged, standbyDiffers, standbyPromoted].map(
     ({ path }) => path,
   );
-  return [...markers, dataDir.promotionFacts, standby].map(
+  return [...markers, dataDir.standbyRejected.path, dataDir.promotionFacts, standby].map(
     path => new AtomicFile(path, TEXT_FORMAT),
   );
 }

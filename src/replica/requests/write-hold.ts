@@ -3,12 +3,14 @@ import type { Member } from '../../base/model/changes.ts';
 import {
   CONFIRM_CLEANUP,
   describeAttempts,
-  hasRecentAttempt,
   type WriteHoldStatus,
 } from '../../server/status/fields/cleanup-status.ts';
+import type { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
+import { formatId } from '../../transport/peer-http.ts';
 
 /** The upper 32 bits of the IDs of the virtual members that the undo of a rehearsal adds. */
 const MARK = 0x7e57_ed00n;
+const STORE_RETRY_MS = 10_000;
 
 /** Returns the first of a run of such IDs. */
 export function newMarkedId(): bigint {
@@ -20,6 +22,10 @@ interface WriteHoldOptions {
   /** Returns the marks for which the operator has confirmed that the test is over. */
   readonly confirmed: () => readonly bigint[] | undefined;
   readonly forwardsWrites: boolean;
+  /** Gets the marks at the first rejection, so that later sessions and other instances know of it. */
+  readonly rejected: Pick<AtomicFile<string>, 'read' | 'write'>;
+  readonly share: () => Promise<void>;
+  readonly report: (error: unknown) => void;
 }
 
 /**
@@ -33,6 +39,7 @@ export class WriteHold {
   readonly marks: readonly bigint[];
   readonly #options: WriteHoldOptions;
   #rejectedMs: number | undefined;
+  #storeDueMs = 0;
 
   constructor(options: WriteHoldOptions) {
     this.#options = options;
@@ -53,18 +60,36 @@ export class WriteHold {
     };
   }
 
-  /** The danger in making the standby the primary. It is acute if a client has just tried to write. */
-  get risk(): { readonly text: string; readonly isAcute: boolean } | undefined {
+  /** The danger in making the standby the primary. Any rejected write since the undo makes it a blocker. */
+  async readRisk(): Promise<{ readonly text: string; readonly isBlocker: boolean } | undefined> {
     const { status } = this;
-    return (
-      status && {
-        text: `any client that is left from the rehearsal would write to the new primary (${describeAttempts(status)}): stop the test's clients, then run ${CONFIRM_CLEANUP}`,
-        isAcute: hasRecentAttempt(status),
-      }
-    );
+    if (status === undefined) return undefined;
+    const hasRejected = status.rejected_seconds !== undefined;
+    const stored = hasRejected ? undefined : await this.#options.rejected.read();
+    const hadRejected = this.marks.some(id => stored?.includes(formatId(id)));
+    const attempts = hadRejected
+      ? 'a client has tried to write at the standby since the undo'
+      : describeAttempts(status);
+    return {
+      text: `any client that is left from the rehearsal would write to the new primary (${attempts}): stop the test's clients, then run ${CONFIRM_CLEANUP}`,
+      isBlocker: hasRejected || hadRejected,
+    };
   }
 
   noteRejection(): void {
     this.#rejectedMs = performance.now();
+    if (this.#rejectedMs >= this.#storeDueMs && this.isActive) void this.#store();
+  }
+
+  async #store(): Promise<void> {
+    const { rejected, share, report } = this.#options;
+    this.#storeDueMs = Number.POSITIVE_INFINITY;
+    try {
+      await rejected.write(this.marks.map(formatId).join(' '));
+      await share();
+    } catch (error) {
+      this.#storeDueMs = performance.now() + STORE_RETRY_MS;
+      report(error);
+    }
   }
 }

@@ -1,4 +1,4 @@
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { untilAborted } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
@@ -153,6 +153,9 @@ export class ReplicaSession {
       virtualMembers: cluster.virtual,
       confirmed: () => options.undo?.()?.confirmedMarks,
       forwardsWrites: config.forwardWrites,
+      rejected: config.dataDir.standbyRejected,
+      share: () => gate.shareFiles(),
+      report: error => errors.report(toSyncerError(error)),
     });
     this.forwarder = new Forwarder({
       hold: this.hold,

@@ -76,9 +76,9 @@ export async function planSwitchover(
     surveyMembers('standby', standbyPeers.http, session.cluster.real),
   ]);
   const plan = planOf(config, instances, session, source.members, standby.members);
-  const { risk } = session.hold;
+  const risk = await session.hold.readRisk();
   const problems = [
-    risk?.isAcute && risk.text,
+    risk?.isBlocker && risk.text,
     !isSourceLive &&
       'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
     ...source.problems,

@@ -53,6 +53,7 @@ const NAMES = {
   standbySnapshot: 'standby-snapshot.db',
   standbyDiverged: 'standby-diverged',
   standbyDiffers: 'standby-differs',
+  standbyRejected: 'standby-rejected',
   standbyPromoted: 'standby-promoted',
   promotionFacts: 'standby-promotion.json',
   standbySaved: 'standby-saved',
@@ -429,6 +430,11 @@ export class DataDir {
   /** Like `standbyDiverged`, but replication continues, and equal hashes remove it. */
   get standbyDiffers(): AtomicFile<string> {
     return this.#file('standbyDiffers', LINE_FORMAT);
+  }
+
+  /** Identifies the last hold after a rehearsal that has rejected a client's write. */
+  get standbyRejected(): AtomicFile<string> {
+    return this.#file('standbyRejected', LINE_FORMAT);
   }
 
   /** With --mode=replica: present once the standby is promoted and elects its own leader. */

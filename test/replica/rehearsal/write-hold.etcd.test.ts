@@ -32,6 +32,7 @@ test("a rehearsal's clients cannot write to the source until the operator confir
 
   // Without its record of the rehearsal, the instance has only the standby to tell it.
   await restart(() => rmSync(join(syncer.dataDir, 'switchover.json')));
+  expect(await command(['switchover', '--dry-run'], 3)).toContain('since the undo');
   await expect(run(standby, 'put config test')).rejects.toThrow('permission not given');
   await syncer.until(({ verdict }) => verdict?.text.includes('a client tried to write') === true);
   expect(await command(CONFIRM, 2)).toContain('add --yes');
