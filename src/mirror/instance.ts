@@ -12,6 +12,7 @@ import { answerRollCalls } from './guards/roll-call.ts';
 import { Pause } from './pause.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 import { Promoter } from './promote/promoter.ts';
+import { markerId } from './rehearsal/marker.ts';
 import { RehearsalTracker } from './rehearsal/tracker.ts';
 import { watchForUndo } from './rehearsal/undo-watch.ts';
 import { RehearsalWork } from './rehearsal-work.ts';
@@ -111,7 +112,11 @@ export class MirrorInstance implements RoleWork {
       () => this.#promotedFrom,
       () => notify({ kind: 'undone' }),
     );
-    if (role.name !== 'starting') this.#rollCalls ??= answerRollCalls(this.#context);
+    if (role.name !== 'starting')
+      this.#rollCalls ??= answerRollCalls(
+        this.#context,
+        key => this.rehearsal.current && markerId(key),
+      );
     switch (role.name) {
       case 'starting':
         await this.#start();

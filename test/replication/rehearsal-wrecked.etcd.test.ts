@@ -7,6 +7,7 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents, settledDifferences } from '../kit/compare.ts';
 import { longTest } from '../kit/long.ts';
 import { freePortRange } from '../kit/ports.ts';
+import { Program } from '../kit/program.ts';
 import {
   isRehearsing,
   REHEARSE,
@@ -175,6 +176,27 @@ describe('after the test has wrecked the standby', { retry: 0 }, () => {
     await command(FAIL_OVER);
     const keys = await standby.etcdctl(['get', 'a', '--from-key', '--keys-only']);
     expect(keys.trim().split(/\n+/)).toEqual(['app/a', 'app/b', 'app/late', 'tenant/0']);
+  });
+
+  longTest('a refused --standby-only frees nothing', async () => {
+    await using mirror = await startPair([], 1, SMALL);
+    const { standby, syncer, command } = mirror;
+    const args = [...FAIL_OVER, '--standby-only', '--accept-incomplete'];
+    await rehearse(mirror);
+    await fillQuota(standby, 'load/');
+    const revision = await revisionOf(standby);
+    const elsewhere = [
+      `--dest-endpoints=${standby.endpoints}`,
+      `--data-dir=${syncer.dataDir}/none`,
+    ];
+    await using remote = new Program([...args, ...elsewhere]);
+    expect(await remote.exited()).toBe(3);
+    expect(remote.stdout + remote.stderr).toContain('an instance serves');
+    expect(await command([...args, '--dry-run'], 3)).toContain('the instance in');
+    expect(await revisionOf(standby)).toBe(revision);
+    expect(await standby.etcdctl(['alarm', 'list'])).toContain('NOSPACE');
+    await syncer.kill();
+    expect(await command(args)).toContain('were deleted');
   });
 
   longTest('an old data directory cannot discard what --standby-only has promoted', async () => {

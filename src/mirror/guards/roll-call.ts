@@ -3,9 +3,10 @@ import { hostname } from 'node:os';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, fromByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { pause } from '../../base/util/pause.ts';
+import { pause, withTimeout } from '../../base/util/pause.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
+import { renewOnce } from '../../clusters/inherited-leases/renewer.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
@@ -25,6 +26,9 @@ const MAX_CALLS = 16;
 export const ROLL_CALL_MS = 3 * POLL_MS;
 /** Starts the name of a writer that answers. The names of older releases are all hex digits. */
 const ANSWERING = 'w';
+
+/** Returns a lease to renew at each poll. A full destination refuses the put, but not a keepalive. */
+type SignOfLife = (checkpoint: ByteString) => bigint | undefined;
 
 /** Returns a unique name for `Checkpoint.writer`. */
 export function newWriterName(): string {
@@ -47,9 +51,9 @@ export async function startRollCall(
 }
 
 /** Answers the roll calls for this instance's source until the result is disposed of. */
-export function answerRollCalls(context: Context): AsyncDisposable {
+export function answerRollCalls(context: Context, sign: SignOfLife): AsyncDisposable {
   const stopped = new AbortController();
-  const polling = poll(context, stopped.signal);
+  const polling = poll(context, sign, stopped.signal);
   return {
     [Symbol.asyncDispose]: async () => {
       stopped.abort();
@@ -59,7 +63,8 @@ export function answerRollCalls(context: Context): AsyncDisposable {
 }
 
 /** Failures are only logged, because replication reports the destination's faults. */
-async function poll(context: Context, signal: AbortSignal): Promise<void> {
+async function poll(context: Context, sign: SignOfLife, signal: AbortSignal): Promise<void> {
+  const { logger } = context;
   let client: EtcdClient | undefined;
   let clusterId: bigint | undefined;
   let delayMs = POLL_MS;
@@ -69,20 +74,27 @@ async function poll(context: Context, signal: AbortSignal): Promise<void> {
       clusterId ??= await context.config.dataDir.clusterId();
       if (clusterId === undefined) continue;
       client ??= await destinationCluster(context).connect();
-      await orAborted(answer(client, clusterId, context), signal);
+      const key = checkpointKey(utf8ToByteString(context.config.checkpointPrefix), clusterId);
+      await orAborted(answer(client, key, context), signal);
       delayMs = POLL_MS;
+      const lease = sign(key);
+      if (lease !== undefined)
+        await renewOnce({ client, leases: new Set([lease]), logger }, withTimeout(signal, POLL_MS));
     } catch (error) {
       const { code, message: reason } = toSyncerError(error);
-      if (!signal.aborted) context.logger.debug({ code, reason }, 'could not poll for a roll call');
+      if (!signal.aborted) logger.debug({ code, reason }, 'could not poll for a roll call');
       if (code === 'DEST_UNAUTHORISED') delayMs = LOGIN_RETRY_MS;
     }
   }
   client?.close();
 }
 
-async function answer(client: EtcdClient, clusterId: bigint, { config }: Context): Promise<void> {
-  const calls = callsOf(checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId));
-  const { kvs } = await client.range({ ...keysUnder(calls), limit: MAX_CALLS });
+async function answer(
+  client: EtcdClient,
+  checkpoint: ByteString,
+  { config }: Context,
+): Promise<void> {
+  const { kvs } = await client.range({ ...keysUnder(callsOf(checkpoint)), limit: MAX_CALLS });
   const name = Buffer.from(config.instanceName ?? hostname());
   for (const { key, value, lease } of kvs ?? []) {
     if (key && !value?.length) await client.put({ key, value: name, lease: toBigInt(lease) });

@@ -14,8 +14,7 @@ export class RehearsalMarker {
 
   constructor(client: EtcdClient, checkpointKey: ByteString) {
     this.#client = client;
-    const hash = createHash('sha256').update('rehearsal ').update(fromByteString(checkpointKey));
-    this.id = hash.digest().readBigUInt64BE() >> 1n;
+    this.id = markerId(checkpointKey);
   }
 
   /** Safe to repeat. */
@@ -39,6 +38,11 @@ export class RehearsalMarker {
   async remove(): Promise<void> {
     await revokeLease(this.#client, this.id);
   }
+}
+
+export function markerId(checkpointKey: ByteString): bigint {
+  const hash = createHash('sha256').update('rehearsal ').update(fromByteString(checkpointKey));
+  return hash.digest().readBigUInt64BE() >> 1n;
 }
 
 function ttlOf(startedMs: number): number {

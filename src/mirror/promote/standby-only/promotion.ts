@@ -35,6 +35,7 @@ import { findInstance } from './find-instance.ts';
 import { LeftoverSearch } from './leftovers.ts';
 import { type PromotionLock, tryLock } from './lock.ts';
 import { findRecord, readRecord, replaceRecord, type StoredRecord } from './record.ts';
+import { findSignOfLife } from './signs-of-life.ts';
 import { StandbyData } from './standby-data.ts';
 import { evaluateStandby } from './verdict.ts';
 
@@ -203,12 +204,21 @@ export class StandbyOnlyPromotion {
     if (blocker !== undefined) throw new SyncerError(blocker.code ?? 'INTERNAL', blocker.text);
   }
 
-  /** Even the roll call writes. Returns false if a dry run has to end here. */
+  /**
+   * Even the roll call writes. Making room destroys data, so every check that needs no write comes
+   * first. Returns false if a dry run has to end here.
+   */
   async #makeRoom(client: EtcdClient, signal: AbortSignal): Promise<boolean> {
     const { rehearsal, stage } = this.#record;
     if (rehearsal === undefined && stage !== 'unclaimed') return true;
     const alarm = await findAlarm(client, this.#context.config.checkpointPrefix);
     if (alarm?.code !== 'DEST_NOSPACE') return true;
+    const find = () => findSignOfLife(this.#context, client, this.#record, signal);
+    const instance = await this.#retry('look for a running etcd-syncer', find, signal);
+    await this.#reread(client, signal);
+    if (this.#hasEndedReplication) return true;
+    if (instance !== undefined) throw served(`${instance} serves this standby`);
+    await this.#readiness.readPermissions(client, signal);
     this.#sideWarnings = [WOULD_FREE_QUOTA];
     if (this.#request.dryRun) return false;
     this.#requireReady();
