@@ -90,8 +90,7 @@ export class Attempt {
     const follow = async (): Promise<void> => {
       // A waiting promotion is about to end this direction anyway, and under --ha the check ran
       // before the election.
-      if (promoter.waiting === 'none' && period === undefined && heldAt === undefined)
-        await this.#refuseReversed();
+      if (promoter.waiting === 'none' && period === undefined) await this.#refuseReversed();
       await session.follow({
         clusterId,
         checkpoint,
@@ -191,7 +190,8 @@ export class Attempt {
 
   readonly #refuseReversed = async (): Promise<void> => {
     const { config, logger } = this.#context;
-    const inconclusive = await refuseReversed(this.#context);
+    const { current } = this.#options.rehearsal;
+    const inconclusive = await refuseReversed(this.#context, current?.standbyId);
     if (inconclusive === undefined || !isSourceAccessDenied(inconclusive.code)) return;
     // A learner receives all keys, whatever its user may read, so it can still detect a loop later.
     // The warning does not apply to other sources.

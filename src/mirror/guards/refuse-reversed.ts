@@ -38,8 +38,13 @@ export function isFailback(
  * If the check is inconclusive because a cluster is unreachable or denies the read, the error is
  * returned instead of thrown. The caller may continue, since UpstreamWatch later detects a loop
  * from the source's log.
+ *
+ * @param rehearsingId the destination's ID during a rehearsal, in which only the source is asked
  */
-export async function refuseReversed(context: Context): Promise<SyncerError | undefined> {
+export async function refuseReversed(
+  context: Context,
+  rehearsingId?: bigint,
+): Promise<SyncerError | undefined> {
   const { config, logger } = context;
   const { sourceEndpoints, checkpointPrefix } = config;
   // Without client endpoints the source cannot be queried. With --dest-is-clone, the destination
@@ -47,11 +52,16 @@ export async function refuseReversed(context: Context): Promise<SyncerError | un
   if (sourceEndpoints.length === 0 || config.destIsClone) return undefined;
   const limits = { deadlineMs: DEADLINE_MS };
   using source = await sourceCluster(context).connect(limits);
-  using destination = await destinationCluster(context).connect(limits);
+  const readDestination = async (): Promise<ClusterCheckpoints> => {
+    if (rehearsingId !== undefined)
+      return { clusterId: rehearsingId, revision: 0, checkpoints: [] };
+    using destination = await destinationCluster(context).connect(limits);
+    return await readClusterCheckpoints(destination, checkpointPrefix);
+  };
   try {
     const [atSource, atDestination] = await Promise.all([
       readClusterCheckpoints(source, checkpointPrefix),
-      readClusterCheckpoints(destination, checkpointPrefix),
+      readDestination(),
     ]);
     const loop = findLoop(atSource.checkpoints, atDestination.clusterId);
     if (loop === undefined || isFailback(atSource, atDestination)) return undefined;

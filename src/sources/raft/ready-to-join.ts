@@ -1,8 +1,9 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { retry } from '../../base/util/retry.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
+import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
@@ -12,7 +13,7 @@ import {
   checkDestinationPermissions,
   checkRequestLimits,
 } from '../../mirror/preflight/destination.ts';
-import { localRehearsal } from '../../mirror/rehearsal/local-record.ts';
+import { type LocalRehearsal, localRehearsal } from '../../mirror/rehearsal/local-record.ts';
 import { withoutPromotion } from '../../mirror/rehearsal/take-back.ts';
 import { refuseSharedLeases } from '../../mirror/writer/refuse-source.ts';
 import { neededSeeding } from '../../mirror/writer/seeding/on-nonempty.ts';
@@ -48,7 +49,8 @@ export async function checkReadyToJoin(context: Context, options: ReadinessOptio
   const urls = { listenUrls, advertiseUrls: advertiseUrls(config) };
   await verifyPeerUrls({ ...urls, http, tls, logger, signal });
   // Receiving must not depend on what a test has done to the standby.
-  if ((await localRehearsal(config.dataDir).read()) !== undefined) return;
+  const rehearsal = await localRehearsal(config.dataDir).read();
+  if (rehearsal !== undefined && !(await hasEnded(context, rehearsal, source.client))) return;
   using client = await destinationCluster(context).connect();
   await retry(() => checkDestination(context, client, options), {
     logger,
@@ -56,6 +58,24 @@ export async function checkReadyToJoin(context: Context, options: ReadinessOptio
     what: 'check the destination before adding a learner',
     onRetry,
   });
+}
+
+/** True if the source shows that the standby has become the primary since the rehearsal began. */
+async function hasEnded(
+  { config, logger }: Context,
+  { standbyId, checkpoint }: LocalRehearsal,
+  source: EtcdClient | undefined,
+): Promise<boolean> {
+  if (source === undefined) return false;
+  const roles = { primary: standbyId, standby: checkpoint.clusterId };
+  try {
+    const record = await new PrimaryStore(source, config.checkpointPrefix, roles).read();
+    const isReplaced = record?.primary === standbyId && record.isAtStandby === true;
+    return isReplaced && record.epoch > checkpoint.opening.atMs;
+  } catch (error) {
+    logger.debug({ reason: errorText(error) }, "could not read the source's primary record");
+    return false;
+  }
 }
 
 /**
