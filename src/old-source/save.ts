@@ -21,6 +21,8 @@ import { Journal } from './journal.ts';
 
 /** The format of summary.json and changes.jsonl. */
 const FORMAT = 1;
+/** Written last, so only a finished save has it. */
+export const SUMMARY_FILE = 'summary.json';
 const STALLED_MS = 30_000;
 
 const SUMMARY = z.object({
@@ -66,7 +68,7 @@ export function saveChanges(options: Omit<SaveOptions, 'promoted'>): Promise<Sav
 
 /** Returns undefined unless the folder holds a finished save that can be read. */
 export async function readSavedChanges(folder: string): Promise<SavedChanges | undefined> {
-  const bytes = await readFile(join(folder, 'summary.json')).catch(() => undefined);
+  const bytes = await readFile(join(folder, SUMMARY_FILE)).catch(() => undefined);
   const summary = bytes && decodeJson(SUMMARY, bytes);
   return summary && { folder, ...summary };
 }
@@ -98,7 +100,7 @@ async function save<Comparison extends object>(
   };
   const summary = JSON.stringify({ format: FORMAT, ...saved }, null, 2);
   // This also syncs the folder.
-  await replaceFile(join(folder, 'summary.json'), `${summary}\n`);
+  await replaceFile(join(folder, SUMMARY_FILE), `${summary}\n`);
   await syncDirectory(dirname(folder));
   return saved;
 }

@@ -63,16 +63,27 @@ export class Cleanup {
     ].filter(text => text !== undefined);
   }
 
-  /** Looks again, because clients may have added more since the plan. Safe to repeat. */
-  async carryOut(): Promise<void> {
+  /**
+   * Looks again, because clients may have added more since the plan. Safe to repeat.
+   *
+   * @param mayContinue asked before each change. No compare can guard one to users or leases, and
+   *   after a failover that has overtaken this process, they are production's.
+   */
+  async carryOut(mayContinue: () => Promise<boolean>): Promise<void> {
     const { client, checkpoint } = this.#standby;
     const { auth, leases } = await this.#sort();
-    for (const item of auth.removed) if (!(await this.#remove(item))) auth.kept.push(item);
-    await inParallel(leases.removed, REQUESTS_IN_FLIGHT, async id => {
-      await revokeLease(client, id);
-    });
+    for (const item of auth.removed) {
+      if (!(await mayContinue())) return;
+      if (!(await this.#remove(item))) auth.kept.push(item);
+    }
+    while (leases.removed.length > 0) {
+      if (!(await mayContinue())) return;
+      const group = leases.removed.splice(-REQUESTS_IN_FLIGHT);
+      await Promise.all(group.map(id => revokeLease(client, id)));
+    }
     if (!this.#isRehearsal) return;
     const { current } = await readMarks({ client, checkpointKey: this.#key });
+    if (!(await mayContinue())) return;
     await new LeftoverStore(client, this.#key).add({
       history: checkpoint.history,
       revision: await this.#openRevision(),

@@ -1,50 +1,74 @@
 import { mkdir, rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { isRehearsing } from '../../checkpoint/opening.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
-import { readSavedChanges, type SaveOptions, saveChanges } from '../../old-source/save.ts';
+import { type SaveOptions, saveChanges } from '../../old-source/save.ts';
 import { type SaveOutcome, saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { reverseConfig } from '../failback/reverse-options.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
-import { keyOf, type PromotedStandby } from './evidence.ts';
+import { RehearsalCopies } from './copies.ts';
+import { keyOf, type PromotedStandby, passGuard } from './evidence.ts';
 
-/*
- * Saves a snapshot of the standby, and its changes since clients could write, as a failback would.
- * A rehearsal has one folder. A repeated command keeps the copy there, because the first attempt may
- * have begun to discard the writes.
- */
+/* Saves a snapshot of the standby, and its changes since clients could write, as a failback would. */
 
-/** Does not wait for the test's clients to stop. */
+type Options = Omit<SaveOptions, 'promoted'>;
+
+/** Waits neither for the test's clients to stop, nor for a working disk. */
 export async function saveForFailover(standby: PromotedStandby): Promise<SaveOutcome> {
   const options = await saveOptionsOf(standby);
-  return (await readSavedChanges(options.folder)) ?? (await saveRehearsal(options, () => true));
-}
-
-/** Throws FAILBACK_UNSAVED_WRITES, and keeps no copy, if clients are still writing. */
-export async function saveForUndo(standby: PromotedStandby): Promise<SaveOutcome> {
-  const options = await saveOptionsOf(standby);
-  const isRehearsal = isRehearsing(standby.checkpoint);
-  const earlier = isRehearsal ? await readSavedChanges(options.folder) : undefined;
-  if (earlier && (await findLaterWrite(standby, earlier)) === undefined) return earlier;
+  const copies = new RehearsalCopies(options.folder);
   try {
-    await mkdir(standby.context.config.dataDir.path, { recursive: true, mode: 0o700 });
-    const saved = await (isRehearsal ? saveRehearsal(options, () => false) : saveChanges(options));
-    const key = await findLaterWrite(standby, 'unsaved' in saved ? options.from : saved);
-    if (key === undefined) return saved;
-    const text = `clients are still writing to the standby (${quote(key)}): stop them, and repeat the command`;
-    throw new SyncerError('FAILBACK_UNSAVED_WRITES', text);
+    const earlier = await copies.latest();
+    return (
+      earlier ??
+      (await saveRehearsal({ ...options, folder: await copies.nextFolder() }, () => true))
+    );
   } catch (error) {
-    await rm(options.folder, { recursive: true, force: true });
-    throw error;
+    standby.signal.throwIfAborted();
+    return { unsaved: errorText(error) };
   }
 }
 
-async function saveOptionsOf(standby: PromotedStandby): Promise<Omit<SaveOptions, 'promoted'>> {
+/** Throws FAILBACK_UNSAVED_WRITES, and keeps no new copy, if clients are still writing. */
+export async function saveForUndo(standby: PromotedStandby): Promise<SaveOutcome> {
+  const options = await saveOptionsOf(standby);
+  if (!isRehearsing(standby.checkpoint)) return await saveAtRest(standby, options, saveChanges);
+  const copies = new RehearsalCopies(options.folder);
+  const earlier = await copies.latest();
+  if (earlier !== undefined) {
+    if ((await findLaterWrite(standby, earlier)) === undefined) return earlier;
+    const text =
+      "keeping an earlier attempt's copy, which may have writes that were discarded since";
+    standby.context.logger.warn({ folder: earlier.folder }, text);
+  }
+  const next = { ...options, folder: await copies.nextFolder() };
+  return await saveAtRest(standby, next, each => saveRehearsal(each, () => false));
+}
+
+async function saveAtRest(
+  standby: PromotedStandby,
+  options: Options,
+  save: (options: Options) => Promise<SaveOutcome>,
+): Promise<SaveOutcome> {
+  const discard = async (error: unknown): Promise<never> => {
+    await rm(options.folder, { recursive: true, force: true });
+    throw error;
+  };
+  await mkdir(standby.context.config.dataDir.path, { recursive: true, mode: 0o700 });
+  const saved = await save(options).catch(discard);
+  const key = await findLaterWrite(standby, 'unsaved' in saved ? options.from : saved);
+  // A failover that has overtaken this undo may rely on its copy.
+  if (key === undefined || (await passGuard(standby)) === undefined) return saved;
+  const text = `clients are still writing to the standby (${quote(key)}): stop them, and repeat the command`;
+  return await discard(new SyncerError('FAILBACK_UNSAVED_WRITES', text));
+}
+
+async function saveOptionsOf(standby: PromotedStandby): Promise<Options> {
   const { context, client, checkpoint, signal } = standby;
   const { dataDir } = context.config;
   const { revision } = await readHeader(client, keyOf(standby));

@@ -79,7 +79,8 @@ export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Prom
   await standby.context.config.dataDir.ballast.release();
   if (isRehearsal) await makeRoom(standby);
   for (let { confirmedId } = standby; ; standby.signal.throwIfAborted()) {
-    const found = await passGuard({ ...standby, confirmedId });
+    const guard = () => passGuard({ ...standby, confirmedId });
+    const found = await guard();
     if (found === undefined) return;
     const txn = new Writer(1024);
     writeModCompare(txn, keyOf(standby), found.modRevision);
@@ -89,7 +90,8 @@ export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Prom
       await client.txn(txn.finish());
       continue;
     }
-    await cleanup.carryOut();
+    await cleanup.carryOut(async () => (await guard()) !== undefined);
+    if ((await guard()) === undefined) return;
     if (isRehearsal) {
       await new RehearsalMarker(client, keyOf(standby)).remove();
       // The test may still be deleting keys.

@@ -1,13 +1,18 @@
 // @module-tag nightly
 
+import { readFileSync } from 'node:fs';
 import { pino } from 'pino';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
+import { required } from '../../../src/base/util/required.ts';
+import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { sourceOf } from '../../../src/cli/sources.ts';
 import { destinationCluster } from '../../../src/clusters/cluster.ts';
 import { type Context, contextOf } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
 import { planFailback, prepareOldSource } from '../../../src/mirror/failback/failback.ts';
 import { withPair } from '../../../src/mirror/failback/pair.ts';
+import { localRehearsal } from '../../../src/mirror/rehearsal/local-record.ts';
+import { saveForUndo } from '../../../src/mirror/rehearsal/own-writes.ts';
 import { planUndo } from '../../../src/mirror/rehearsal/plan.ts';
 import { REHEARSE, run, startPair, UNDO } from '../../replication/rehearsal-kit.ts';
 
@@ -45,6 +50,66 @@ describe('the guard in mirror mode', { retry: 0 }, () => {
     await expect(undo?.carryOut()).rejects.toThrow('promoted again');
     expect(await mirror.standby.etcdctl(['user', 'list'])).toContain('app');
   });
+
+  test('an undo that a failover overtakes removes no further user', async () => {
+    await using mirror = await startPair();
+    const context = await promote(mirror, REHEARSE);
+    await run(mirror.standby, 'user add first:pw', 'user add second:pw');
+    using client = await destinationCluster(context).connect();
+    const undo = await planUndo(context, client, sourceOf(context.config), signal);
+    const send = client.auth.bind(client);
+    const stall = vi.spyOn(client, 'auth').mockImplementation(async (method, ...rest) => {
+      const response = await send(method, ...rest);
+      if (method !== 'UserDelete') return response;
+      stall.mockRestore();
+      await mirror.command(['promote', '--accept-loss']);
+      await run(mirror.standby, 'user add first:pw', 'user add second:pw');
+      return response;
+    });
+
+    await expect(undo?.carryOut()).rejects.toThrow('promoted again');
+    expect(await mirror.standby.etcdctl(['user', 'list'])).toBe('first\nsecond\n');
+  });
+
+  test("a repeated undo keeps the first attempt's copy", async () => {
+    await using mirror = await startPair();
+    const context = await promote(mirror, REHEARSE);
+    using client = await destinationCluster(context).connect();
+    const { checkpoint } = required(
+      await localRehearsal(context.config.dataDir).read(),
+      'a record',
+    );
+    const save = async (until = signal): Promise<string> => {
+      const saved = await saveForUndo({ context, client, checkpoint, signal: until });
+      return 'folder' in saved ? saved.folder : saved.unsaved;
+    };
+    await run(mirror.standby, 'put early 1');
+    const first = await save();
+    const changes = readFileSync(`${first}/changes.jsonl`, 'utf8');
+    await run(mirror.standby, 'del early', 'put late 1');
+
+    await expect(save(AbortSignal.abort())).rejects.toThrow('aborted');
+    expect([await save(), await save()]).toEqual([`${first}-2`, `${first}-2`]);
+    expect(readFileSync(`${first}/changes.jsonl`, 'utf8')).toBe(changes);
+  });
+
+  test.each([{ flags: [] }, { flags: ['--ha'] }])(
+    'a stale record of a rehearsal does not hide a failback $flags',
+    async ({ flags }) => {
+      await using mirror = await startPair(flags);
+      const { config } = await promote(mirror, REHEARSE);
+      await mirror.syncer.kill();
+      await mirror.standby.members[0]?.stop('SIGKILL');
+      const { checkpoint, standbyId } = required(
+        await localRehearsal(config.dataDir).read(),
+        'a record',
+      );
+      const reverse = encodeCheckpoint({ ...checkpoint, clusterId: standbyId, opening: undefined });
+      const key = config.checkpointPrefix + standbyId.toString(16);
+      await mirror.source.etcdctl(['put', key], Buffer.from(reverse).toString());
+      expect(await mirror.command(['run'], 3)).toContain('PAIR_REVERSED');
+    },
+  );
 
   test('a failback leaves a source whose promotion was undone after its plan', async () => {
     await using mirror = await startPair();

@@ -1,0 +1,56 @@
+import { readdir, rm } from 'node:fs/promises';
+import { basename, dirname } from 'node:path';
+import { systemCode } from '../../base/errors/errors.ts';
+import { readSavedChanges, type SavedChanges, SUMMARY_FILE } from '../../old-source/save.ts';
+
+/**
+ * The saved copies of one rehearsal: FOLDER, FOLDER-2 and so on. A finished one is never replaced,
+ * because the attempt that made it may have begun to discard the writes.
+ */
+export class RehearsalCopies {
+  readonly #first: string;
+
+  constructor(firstFolder: string) {
+    this.#first = firstFolder;
+  }
+
+  async latest(): Promise<SavedChanges | undefined> {
+    for (const number of await this.#numbers()) {
+      const saved = await readSavedChanges(this.#folder(number));
+      if (saved !== undefined) return saved;
+    }
+    return undefined;
+  }
+
+  /** Returns an unused name, and frees the space of the copies that were never finished. */
+  async nextFolder(): Promise<string> {
+    const numbers = await this.#numbers();
+    for (const folder of numbers.map(number => this.#folder(number)))
+      if (!(await namesIn(folder)).includes(SUMMARY_FILE))
+        await rm(folder, { recursive: true, force: true, maxRetries: 3 });
+    return this.#folder((numbers[0] ?? 0) + 1);
+  }
+
+  /** The highest comes first. */
+  async #numbers(): Promise<number[]> {
+    return (await namesIn(dirname(this.#first)))
+      .flatMap(name => {
+        const number = Number(/-(\d+)$/.exec(name)?.[1] ?? 1);
+        return name === basename(this.#folder(number)) ? [number] : [];
+      })
+      .sort((a, b) => b - a);
+  }
+
+  #folder(number: number): string {
+    return number === 1 ? this.#first : `${this.#first}-${number}`;
+  }
+}
+
+async function namesIn(folder: string): Promise<string[]> {
+  try {
+    return await readdir(folder);
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') return [];
+    throw error;
+  }
+}
