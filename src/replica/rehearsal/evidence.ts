@@ -40,6 +40,7 @@ import {
   type UndoRecord,
 } from '../records/undo-record.ts';
 import { requirePeerUrls } from './members.ts';
+import { askWasLed } from './raft-state.ts';
 
 /* Asks the standby whether it still holds the data of a promotion, for the guard before an undo. */
 
@@ -56,7 +57,13 @@ export interface UndoTarget {
 interface Keys {
   readonly term: number;
   readonly mark: PromotionKey | undefined;
-  readonly isPrimary: boolean;
+  /** The epoch of its primary record, if that names the standby. It is at least the record's Unix time. */
+  readonly primaryEpoch: number | undefined;
+}
+
+interface Findings extends UndoEvidence {
+  /** True if a missing trace may as well be due to a restore as to a seeding. */
+  readonly mayBeRestored: boolean;
 }
 
 export function undoTargetOf(
@@ -67,10 +74,7 @@ export function undoTargetOf(
 }
 
 /** Throws unless a majority of the standby's members responds, with the expected cluster ID. */
-export async function readUndoEvidence(
-  context: Context,
-  target: UndoTarget,
-): Promise<UndoEvidence> {
+export async function readUndoEvidence(context: Context, target: UndoTarget): Promise<Findings> {
   const { config, logger } = context;
   const { promotion, ending, pending } = target;
   const urls = requirePeerUrls(config.standbyPeers, promotion.standby);
@@ -100,24 +104,35 @@ export async function readUndoEvidence(
     traceOf(removedId),
     traceOf(ending.kind === 'rehearsal' ? sealOf(ending.startedMs) : undefined),
   ]);
+  const clientPorts = { members, http, peerTls };
   // A cluster with virtual members may have no leader to read from.
-  const keys = heldBy ? undefined : await readKeys(context, { members, http, peerTls }, promotion);
+  const keys = heldBy ? undefined : await readKeys(context, clientPorts, promotion);
   // A later adoption can reuse the ID, and an earlier release promoted without a seal.
   const isInDoubt =
     wasLedSince(promotion.term, keys?.term ?? 0) || (await hasSyncerLearner(config, listed));
-  // A seeding raises the term. A lower one means that the test has erased or restored the members.
-  const isRebuilt = ending.kind === 'rehearsal' && keys !== undefined && keys.term < promotion.term;
+  // A seeding raises the term. If the trace is gone without that, the members were erased or restored.
+  const lacksTrace = ending.kind === 'rehearsal' && (leader === 'unknown' || leader === 'listed');
+  let wasLed = keys && keys.term >= promotion.term;
+  if (lacksTrace && !(heldBy && pending))
+    wasLed ??= await askWasLed(context, clientPorts, promotion.term);
+  // A member that starts without a leader serves no client port. An undo would have used new IDs.
+  if (leader === 'listed' && pending === undefined) wasLed ??= false;
+  const isRebuilt = lacksTrace && wasLed === false;
+  const current = keys && isRebuilt ? writtenSince(keys, ending.startedMs) : keys;
   // From here on, the undo may have erased the trace itself.
   const mayHaveSeeded =
     heldBy === 'this-undo' && (pending?.step === 'seeding' || pending?.step === 'rolling-back');
   return {
     kind: 'undo',
     undoes: ending.kind,
-    mark: seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(keys?.mark, target),
+    mark:
+      seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(current?.mark, target),
     ...(leader === 'unknown' && !(mayHaveSeeded || isRebuilt) && { trace: 'erased' }),
     ...(leader === 'removed' && !isInDoubt && { trace: 'present' }),
-    heldBy,
-    isPrimary: keys?.isPrimary,
+    // Restored disks bring back former virtual members, which the plan reports.
+    heldBy: isRebuilt ? undefined : heldBy,
+    isPrimary: current && current.primaryEpoch !== undefined,
+    mayBeRestored: wasLed === undefined && heldBy === undefined,
   };
 }
 
@@ -141,10 +156,12 @@ export async function guardUndo(
   }
 }
 
-/** True if the standby has moved on from the promotion. One that cannot be read contradicts nothing. */
+/** True only if the standby shows a later operation. Damage, or a failure to read it, shows none. */
 export async function hasMovedOn(context: Context, target: UndoTarget): Promise<boolean> {
   try {
-    return findContradiction(await readUndoEvidence(context, target)) !== undefined;
+    const found = await readUndoEvidence(context, target);
+    const trace = found.mayBeRestored ? undefined : found.trace;
+    return findContradiction({ ...found, trace }) !== undefined;
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     context.logger.debug({ reason: error.message }, 'could not read the standby');
@@ -184,6 +201,17 @@ async function findRemovedId(dataDir: DataDir, ending: Ending): Promise<bigint |
   return isSameEnding(ending, summary?.ending) ? summary?.leader : undefined;
 }
 
+/** Drops the records of earlier operations, which a backup brings back. */
+function writtenSince({ term, mark, primaryEpoch = 0 }: Keys, sinceMs: number): Keys {
+  const markedMs =
+    mark && (mark.kind === 'rehearsal' ? mark.startedMs : Date.parse(mark.promotedAt));
+  return {
+    term,
+    mark: (markedMs ?? 0) < sinceMs ? undefined : mark,
+    primaryEpoch: primaryEpoch < sinceMs ? undefined : primaryEpoch,
+  };
+}
+
 function markOf(
   key: PromotionKey | undefined,
   { promotion, ending }: UndoTarget,
@@ -207,10 +235,11 @@ async function readKeys(
       standby: source,
     });
     const { header, kvs } = await client.range({ key: promotionKeyOf(config) });
+    const record = await store.read();
     return {
       term: toNumber(header?.raft_term),
       mark: tryDecodePromotionKey(kvs[0]?.value ?? EMPTY_BYTES),
-      isPrimary: (await store.read())?.primary === standby,
+      primaryEpoch: record?.primary === standby ? record.epoch : undefined,
     };
   };
   try {
