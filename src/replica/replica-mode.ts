@@ -113,6 +113,7 @@ export class ReplicaMode implements Mode {
         leases: direction?.protection?.leases,
         lacks_base,
         undo_blocker: this.#undoReadiness.blocker,
+        failover_warning: this.#undoReadiness.failoverWarning,
       },
       member_lists: { source, destination: { ...destination, leader: this.#leader.leader } },
       undo: operations.undoStatus,

@@ -11,7 +11,7 @@ import { readEnding } from '../records/end-markers.ts';
 import { endingOf, type PromotionToUndo } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
 import { guardUndo, undoTargetOf } from '../rehearsal/evidence.ts';
-import { type CheckedUndo, planUndo } from '../rehearsal/plan.ts';
+import { type CheckedUndo, planUndo, warnOfRestarts } from '../rehearsal/plan.ts';
 import type { UndoApi } from '../rehearsal/routes.ts';
 import { warnOfTestClients } from '../rehearsal/test-clients.ts';
 import { confirmCleanup } from './confirm-cleanup.ts';
@@ -105,11 +105,12 @@ export class UndoRequests implements UndoApi {
   async #assess(waiting: WaitingPromotion, { standbyId }: PromotionRequest): Promise<void> {
     await this.#controller.rehearsals.review();
     const { promotion, warnings } = await this.planFailover(standbyId);
+    const restarts = await warnOfRestarts(this.#controller.store.current, promotion);
     const { received = 0, committed = 0 } = this.#controller.direction?.status().positions ?? {};
     waiting.finishDryRun({
       cluster_id: formatId(promotion.source),
       destination: this.#controller.store.current.config.standbyPeers.join(),
-      warnings: [DISCARDS, ...warnings].map(text => ({ text })),
+      warnings: [DISCARDS].concat(warnings, restarts ?? []).map(text => ({ text })),
       ...{ received, committed, confirmed: committed },
     });
   }

@@ -19,7 +19,7 @@ import { listMembers, newMemberId } from '../../learner/membership/source-member
 import { saveWarnings } from '../../old-source/save-rehearsal.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import type { MemberClients } from '../adoption/member-clients.ts';
+import { MemberClients } from '../adoption/member-clients.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import { undoName } from '../cluster/undo-mark.ts';
@@ -40,6 +40,7 @@ import {
   requireMembers,
   requirePeerUrls,
 } from './members.ts';
+import { describeAbsent, describeLockedOut, findFull } from './shrink.ts';
 
 /* Plans an undo without changing either cluster. */
 
@@ -109,6 +110,33 @@ export async function findDamage(
   }, NOT_READY);
 }
 
+/** Names the members that a failover would leave full, for /status and the dry run. See shrink.ts. */
+export async function warnOfRestarts(
+  context: Context,
+  promotion: PromotionToUndo,
+): Promise<string | undefined> {
+  using peers = await openPeerClient(standbyPeerSettings(context.config), context.logger);
+  try {
+    const request = { promotion, undoes: 'rehearsal', isFailover: true } as const;
+    const { real, responding, hasLeader } = await inspectMembers(context, peers, request);
+    const options = { members: responding, http: peers.http, peerTls: peers.tls };
+    using clients = await MemberClients.openUnchecked(context, options);
+    const full = await findFull(clients.all);
+    if (full.length === 0) return undefined;
+    const tryLogin = async (): Promise<void> => {
+      using _ = await logInAtDestination(context, options);
+    };
+    const isLockedOut = hasLeader && (await problemOf(tryLogin, NOT_READY)) !== undefined;
+    const absent = real.filter(member => !responding.includes(member));
+    const warnings = [isLockedOut && describeLockedOut(full), describeAbsent(absent, true)];
+    return warnings.filter(Boolean).join('; ') || undefined;
+  } catch (error) {
+    if (!(error instanceof SyncerError)) throw error;
+    context.logger.debug({ reason: error.message }, "could not check the standby's quota");
+    return undefined;
+  }
+}
+
 /** Leaves out the short watches with which etcd-syncer samples a promoted cluster's writes. */
 export async function countLastingWatchers(
   ports: readonly ClientPort[],
@@ -123,7 +151,7 @@ export async function countLastingWatchers(
 
 /** etcd cancels no watch when the revision falls, so its client would wait forever. */
 export function describeOpenWatches(count: number): string {
-  return `the standby has ${formatCountOf(count, 'watcher')}, which would silently miss changes when its revision falls: stop its clients first`;
+  return `the standby has ${formatCountOf(count, 'watcher')}, which would silently miss changes when its revision falls: stop its clients first, including each grpc-proxy in front of it`;
 }
 
 /** Throws unless the source has a leader, continues the standby's history, and is no standby itself. */
@@ -235,7 +263,7 @@ async function listStandby(
     clusterId !== standby &&
       `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}`,
     members.some(isVirtual) &&
-      'it has virtual members, so another instance has undone the promotion. Start that instance or, if it is lost, restart this one with an empty --data-dir',
+      'it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, restart this one with an empty --data-dir or, if the source is lost, fail over with --standby-only',
   ].find(Boolean);
   if (problem) throw new SyncerError('ADOPTION_REFUSED', problem);
   return members;

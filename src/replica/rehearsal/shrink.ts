@@ -1,4 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { TestKeys } from '../../clusters/test-keys.ts';
@@ -58,7 +59,27 @@ export async function shrink(
     signal.throwIfAborted();
     reason = errorText(error);
   }
-  const warning = `the standby was at its quota, and could not be shrunk (${reason}), so it may refuse writes: restart ${namesOf(members.map(({ member }) => member))}, and then disarm any NOSPACE alarm`;
+  const warning = `the standby was at its quota, and could not be shrunk (${reason}), ${adviseRestart(members)}`;
   logger.warn(warning);
   return warning;
+}
+
+export function describeLockedOut(full: readonly MemberClient[]): string {
+  return `the standby is at its quota, and a failover cannot shrink it without a login, ${adviseRestart(full)}. Restoring the login before the failover avoids that`;
+}
+
+/** The size of a member that is down cannot be read, but it has had the same writes as the others. */
+export function describeAbsent(
+  absent: readonly Member[],
+  areOthersFull: boolean,
+): string | undefined {
+  if (absent.length === 0) return undefined;
+  const quota = areOthersFull
+    ? 'the test has filled the quota, and'
+    : 'if the test has filled its quota,';
+  return `${quota} a member that is down during the failover will refuse writes: start ${namesOf(absent)}, restart it once it has caught up, and then disarm any NOSPACE alarm`;
+}
+
+function adviseRestart(full: readonly MemberClient[]): string {
+  return `so it may refuse writes: restart ${namesOf(full.map(({ member }) => member))} afterwards, and then disarm any NOSPACE alarm`;
 }

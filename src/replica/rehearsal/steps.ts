@@ -35,7 +35,7 @@ import { forgetPromotion, reopen } from './ended-promotion.ts';
 import { describeObjection, readUndoEvidence, undoTargetOf } from './evidence.ts';
 import { describeExtra, removeExtras, requireMembers } from './members.ts';
 import { countLastingWatchers, describeOpenWatches, proveSource } from './plan.ts';
-import { findFull, shrink } from './shrink.ts';
+import { describeAbsent, findFull, shrink } from './shrink.ts';
 
 const POLL_MS = 100;
 const GUARD_RETRY_MS = 500;
@@ -340,12 +340,19 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   async #shrink(signal: AbortSignal): Promise<void> {
     const cluster = this.#adopted;
     const full = await findFull(cluster.clients);
+    const { pending, promotion } = this.#options;
+    const absent = pending.real.filter(
+      ({ id }) => !cluster.clients.some(({ member }) => member.id === id),
+    );
+    const ofAbsent = describeAbsent(absent, full.length > 0);
+    this.#warning ??= ofAbsent;
     if (full.length === 0) return;
     await this.record('saving');
     await cluster.unfence(signal);
     this.#mayHaveShrunk = true;
     cluster.waitingFor = () => "the standby to free the space that the rehearsal's writes take";
-    this.#warning = await shrink(this.#context, full, this.#options.promotion.openRevision, signal);
+    const ofFull = await shrink(this.#context, full, promotion.openRevision, signal);
+    this.#warning = [ofFull, ofAbsent].filter(Boolean).join('; ') || undefined;
     this.#revision = (await cluster.fence(signal)).revision;
   }
 

@@ -2,7 +2,7 @@
 // @module-tag data-safety
 
 import { once } from 'node:events';
-import { appendFileSync, readFileSync } from 'node:fs';
+import { appendFileSync, cpSync, readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
@@ -78,16 +78,20 @@ async function addUnstarted(pair: ReplicaPair, ...flags: string[]): Promise<stri
   return url;
 }
 
-/** Deletes every key, compacts, adds a learner and fills the quota. Returns the learner's URL. */
-async function wreck(pair: ReplicaPair): Promise<string> {
-  const { header } = JSON.parse(await pair.ctl(['del', '', '--prefix', '-w', 'json']));
-  await pair.ctl(['compact', String(header.revision)]);
-  const url = await addUnstarted(pair, '--learner');
+async function fillQuota(pair: ReplicaPair): Promise<void> {
   const client = new Etcd3({ hosts: pair.members[0]?.clientUrl ?? '' });
   using _ = { [Symbol.dispose]: () => client.close() };
   await expect(async () => {
     for (let i = 0; ; i += 1) await client.put(`key/load${i}`).value(Buffer.alloc(1_000_000));
   }).rejects.toThrow('database space exceeded');
+}
+
+/** Deletes every key, compacts, adds a learner and fills the quota. Returns the learner's URL. */
+async function wreck(pair: ReplicaPair): Promise<string> {
+  const { header } = JSON.parse(await pair.ctl(['del', '', '--prefix', '-w', 'json']));
+  await pair.ctl(['compact', String(header.revision)]);
+  const url = await addUnstarted(pair, '--learner');
+  await fillQuota(pair);
   return url;
 }
 
@@ -248,5 +252,78 @@ longTest('another instance takes over and receives while the standby is frozen',
   pair.members[0]?.signal('SIGCONT');
   const { code, output } = await ha.run(passive, ['promote', '--accept-loss']);
   expect(code, output).toBe(0);
+  await expectPromoted(pair);
+});
+
+longTest(
+  'status, the dry run and the failover name the full members that need a restart',
+  async () => {
+    const quota = ['--quota-backend-bytes=4000000'];
+    await using pair = await replicating({ size: 3, sourceFlags: quota, standbyFlags: quota });
+    await rehearse(pair);
+    await fillQuota(pair);
+    await lockOut(pair);
+    await pair.members[2]?.stop();
+    await receive(pair, 'last');
+    const advice = /restart s[01], s[01] afterwards.*start s2, restart it once/s;
+    await pair.syncer.until(
+      ({ overview }) =>
+        overview?.failover.text === 'Yes, with risks' && advice.test(overview.failover.detail),
+    );
+    await pair.source.members[0]?.stop('SIGKILL');
+    expect(await succeed(pair, 'promote', '--accept-loss', '--dry-run')).toMatch(advice);
+    expect(await succeed(pair, 'promote', '--accept-loss')).toMatch(advice);
+  },
+);
+
+longTest('another instance takes over and receives after the standby was restored', async () => {
+  await using ha = await HaInstances.create({ programs, size: 1 });
+  const { pair } = ha;
+  const member = pair.members[0]!;
+  const backUp = (name: string) => {
+    const copy = `${member.dataDir}-${name}`;
+    member.signal('SIGSTOP');
+    cpSync(member.dataDir, copy, { recursive: true });
+    member.signal('SIGCONT');
+    return async () => {
+      await pair.loseDisk(member);
+      cpSync(copy, member.dataDir, { recursive: true });
+      member.start();
+      await until(() => fetch(`${member.peerUrl}/members`).then(({ ok }) => ok), 'the member');
+    };
+  };
+  const promote = async (at: typeof pair.syncer, ...flags: string[]) => {
+    const { code, output } = await ha.run(at, ['promote', ...flags]);
+    expect(code, output).toBe(0);
+  };
+  const untilCopied = (at: typeof pair.syncer) =>
+    at.until(
+      ({ phase, rehearsal }) =>
+        phase === 'standby' && !!rehearsal && !rehearsal.ended_at && !rehearsal.lacks_base,
+    );
+  await pair.source.etcdctl(['put', 'key/before', '1']);
+  const { active, passive } = await ha.settle();
+  await promote(active, '--rehearsal', '--yes');
+  const restoreRehearsing = backUp('rehearsing');
+  await promote(active, '--undo', '--yes');
+  await pair.untilEqual();
+  const restoreReplicating = backUp('replicating');
+  await promote(active, '--rehearsal', '--yes');
+  await untilCopied(passive);
+
+  await restoreReplicating();
+  await active.kill();
+  await receive(pair, 'first', passive);
+  ha.start(active);
+  await untilCopied(active);
+
+  await restoreRehearsing();
+  await passive.kill();
+  await receive(pair, 'last', active);
+  await lockOut(pair);
+  await pair.source.members[0]?.stop('SIGKILL');
+  expect((await ha.run(active, ['promote', '--accept-loss'])).output).toContain('does not prove');
+  const { destination } = await active.status();
+  await promote(active, '--accept-loss', `--cluster-id=${destination.cluster_id}`);
   await expectPromoted(pair);
 });

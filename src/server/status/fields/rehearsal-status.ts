@@ -17,6 +17,8 @@ export interface RehearsalStatus {
   readonly lacks_base?: boolean | undefined;
   /** What the operator has to repair before `promote --undo` can work, with the remedy. */
   readonly undo_blocker?: string | undefined;
+  /** Replica mode: which members would refuse writes after a failover, with the remedy. */
+  readonly failover_warning?: string | undefined;
 }
 
 const UNDO_STEPS = {

@@ -56,10 +56,14 @@ function describeOutcome(status: Status, situation: Situation): Failover {
     conditions.some(({ name, state }) => name === wanted && state !== 'met');
   // In replica mode, a failover elects a leader for a standby that has none.
   const covered = destination.blocked ? [...COVERED, 'destination'] : COVERED;
-  const risks = conditions.filter(
-    ({ name, state }) =>
-      (state === 'unmet' || (state === 'unknown' && name !== 'version')) && !covered.includes(name),
-  );
+  const risks = conditions
+    .filter(
+      ({ name, state }) =>
+        (state === 'unmet' || (state === 'unknown' && name !== 'version')) &&
+        !covered.includes(name),
+    )
+    .map(({ evidence }) => evidence)
+    .concat(status.rehearsal?.failover_warning ?? []);
   const delay =
     situation === 'rehearsing'
       ? "It would first discard the rehearsal's writes, and apply the primary's since then."
@@ -72,7 +76,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
     isMissingWrites || isUnmet('source')
       ? `Any writes to the primary ${since} may be lost.`
       : 'Only writes that have not reached etcd-syncer would be lost.',
-    ...risks.map(({ evidence }) => `${capitalize(evidence)}.`),
+    ...risks.map(risk => `${capitalize(risk)}.`),
     lacksSource(status) && FAIL_OVER,
   ];
   const detail = parts.filter(Boolean).join(' ');
