@@ -1,4 +1,4 @@
-import { alternativesTo, type Row } from '../src/base/errors/state-table.ts';
+import { alternativesTo, type Row, type StepRows } from '../src/base/errors/state-table.ts';
 import { COMMAND_FORMS, type CommandForm } from '../src/base/model/commands.ts';
 import * as mirror from '../src/mirror/guards/state-table.ts';
 import * as replica from '../src/replica/core/state-table.ts';
@@ -6,6 +6,7 @@ import * as replica from '../src/replica/core/state-table.ts';
 export const STATE_TABLES: Readonly<Record<string, Readonly<Record<string, Row>>>> = {
   'Mirror mode': mirror.STATES,
   'Roles of an instance in mirror mode': mirror.ROLES,
+  'Conditions of an instance in mirror mode': mirror.CONDITIONS,
   'Replica mode': replica.STATES,
   'Conditions of an instance in replica mode': replica.CONDITIONS,
 };
@@ -16,8 +17,11 @@ export const ALL_FORMS: readonly CommandForm[] = Object.values(COMMAND_FORMS).fl
 
 const INTRO = `Generated from the tables by which the program admits commands, \`src/mirror/guards/state-table.ts\` and \`src/replica/core/state-table.ts\`.
 
-A command that the state allows still checks the clusters, and the role or condition of the instance that receives it can refuse it too. \`run\`, \`adopt\`, \`bootstrap\`, \`reset\` and \`leave --release-standby\` need a stopped service. A command that a mode's states do not list belongs to the other mode. \`bootstrap --snapshot\` is admitted like \`bootstrap --from-source\`.
+A command that the state allows still checks the clusters, and the role or condition of the instance that receives it can refuse it too. \`run\`, \`adopt\`, \`bootstrap\`, \`reset\` and \`leave --release-standby\` need a stopped service. \`release\`, \`undo\` and \`promote --confirm-primary\` need no service, and find the state at the clusters themselves. A command that a mode's states do not list belongs to the other mode. \`bootstrap --snapshot\` is admitted like \`bootstrap --from-source\`.
 `;
+
+const STEPS_INTRO =
+  'These are the values of `promotion.step` in the status, for a promotion or a rehearsal of a replicating standby. The steps of the other operations are in the names of their states.\n';
 
 export function stateReference(): string {
   const tables = Object.entries(STATE_TABLES).flatMap(([title, rows]) => [
@@ -29,9 +33,24 @@ export function stateReference(): string {
   const others = Object.entries(COMMAND_FORMS).flatMap(([name, text]): Named[] =>
     typeof text === 'string' ? [[name, text]] : [],
   );
-  return ['# States and commands\n', INTRO, '## In every state\n', tableOf(others), ...tables].join(
-    '\n',
+  return [
+    '# States and commands\n',
+    INTRO,
+    '## In every state\n',
+    tableOf(others),
+    '## The steps of a promotion\n',
+    STEPS_INTRO,
+    stepTable('mirror', mirror.PROMOTION_STEPS),
+    stepTable('replica', replica.PROMOTION_STEPS),
+    ...tables,
+  ].join('\n');
+}
+
+function stepTable(mode: string, steps: StepRows<string, string>): string {
+  const cells = Object.entries(steps).map(
+    ([step, states]): Named => [step, states.map(name => `\`${name}\``).join(' or ')],
   );
+  return tableOf(cells, `Step in ${mode} mode | State`);
 }
 
 type Named = readonly [name: string, text: string];
@@ -49,9 +68,9 @@ function describeRow(row: Row): string {
   return `Here, ${row.reason}.\n\n${tableOf(cells)}`.replace(/[{}]/g, '');
 }
 
-function tableOf(cells: readonly Named[]): string {
+function tableOf(cells: readonly Named[], heading = 'Command | What happens'): string {
   const rows = groupNames(cells).map(([names, text]) => `| ${names} | ${text} |\n`);
-  return `| Command | What happens |\n|---|---|\n${rows.join('')}`;
+  return `| ${heading} |\n|---|---|\n${rows.join('')}`;
 }
 
 /** Joins the names that have the same text. */

@@ -19,7 +19,7 @@ function parse(args: readonly string[], preAction = (): void => undefined): Prom
 }
 
 test.each(ALL_FORMS)('`%s` parses', async form => {
-  const subject = form === 'auth settle' ? ['alice'] : [];
+  const subject = ['auth settle', 'promote --confirm-primary'].includes(form) ? ['abe'] : [];
   const parsing = parse([...form.split(' '), ...subject], () => {
     throw new Error('parsed');
   });

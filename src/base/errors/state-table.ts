@@ -22,6 +22,11 @@ export type Row<Form extends CommandForm = never> = {
   readonly instead?: readonly CommandForm[];
 } & { readonly [F in Form]: Cell } & { readonly [F in CommandForm]?: Cell };
 
+/** The states in which each step of an operation can be found, or be interrupted. */
+export type StepRows<Step extends string, Name extends string> = Readonly<
+  Record<Step, readonly [Name, ...Name[]]>
+>;
+
 type Names = Readonly<Record<string, string | undefined>>;
 
 export function refuse(code: ErrorCode, reason?: string, instead?: CommandForm[]): Refusal {

@@ -1,10 +1,11 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { admitIn } from '../../base/errors/state-table.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { required } from '../../base/util/required.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { requireEndpoints } from '../../config/required.ts';
+import { CONDITIONS } from '../../mirror/guards/state-table.ts';
 import { planUndo } from '../../mirror/rehearsal/plan.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { sourceOf } from '../sources.ts';
@@ -21,8 +22,7 @@ export async function undoMirror(
   const context = contextOf(config, stderrLogger(config));
   const signal = interruptSignal('the command was interrupted: repeat it to continue');
   const service = await readService();
-  if (service?.phase === 'promoting')
-    throw new SyncerError('PROMOTE_UNDER_WAY', 'wait until the promotion has opened the standby');
+  if (service?.phase === 'promoting') admitIn(CONDITIONS['running a promotion'], 'promote --undo');
   using client = await destinationCluster(context).connect();
   const undo = await planUndo(context, client, sourceOf(config), signal);
   const method = {

@@ -1,10 +1,17 @@
-import { admitIn, type Cell, type Row, refuse } from '../../base/errors/state-table.ts';
+import {
+  admitIn,
+  type Cell,
+  refuse,
+  type Row,
+  type StepRows,
+} from '../../base/errors/state-table.ts';
 import {
   type CommandForm,
   FAIL_OVER,
   STANDBY_AS_IT_IS,
   STANDBY_ONLY,
 } from '../../base/model/commands.ts';
+import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { type Stage, stageOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 
@@ -18,6 +25,7 @@ type ReplicaOnly =
   | 'switchover --abort'
   | 'switchover --force'
   | 'adopt'
+  | 'release'
   | 'leave --release-standby';
 type State = Row<Exclude<CommandForm, ReplicaOnly>>;
 type RoleRow = Row<'promote' | typeof FAIL_OVER | 'promote --rehearsal' | 'check --repair'>;
@@ -47,6 +55,9 @@ const REPLICATING: State = {
   ...WRITING,
   run: 'continues to replicate',
   'promote --undo': 'reports that the standby is not promoted',
+  'promote --confirm-cleanup': 'accepts what a test has left at the standby',
+  'promote --confirm-primary': 'records the source as the primary, but refuses the standby',
+  undo: 'takes writes back at the source',
   ...standbyOnly('fails over once every instance has stopped'),
   failback: refuse(
     'FAILBACK_REFUSED',
@@ -87,6 +98,8 @@ const PROMOTED: State = {
   run: 'waits for a failback, with --after-promote',
   ...promotions('reports that the standby has been promoted'),
   'promote --undo': 'takes the promotion back, with --cluster-id',
+  'promote --confirm-primary': 'records the cluster that it names as the primary',
+  undo: 'takes writes back at the promoted cluster',
   ...standbyOnly('reports that the standby has been promoted'),
   failback: 'makes the old source its standby',
   ...NO_OVERWRITE,
@@ -101,6 +114,11 @@ const REHEARSING: State = {
   [FAIL_OVER]: "fails over without the test's writes",
   'promote --rehearsal': refuse('PROMOTE_UNDER_WAY'),
   'promote --undo': 'ends it',
+  'promote --confirm-cleanup': refuse(
+    'PROMOTE_UNDER_WAY',
+    'the standby is still open to the test',
+    ['promote --undo'],
+  ),
   [STANDBY_ONLY]: refuse(
     'PROMOTE_INCONSISTENT',
     "the destination holds a rehearsal's writes, and lacks the source's since it began. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
@@ -119,9 +137,19 @@ const REHEARSING: State = {
   'reset --force': "deletes this instance's copy of the source's writes",
 };
 
+const FAILING_BACK = {
+  'promote --confirm-primary':
+    'records the promoted cluster as the primary, but refuses the old source',
+  undo: PROMOTED.undo,
+} as const;
+
 export const STATES: Readonly<Record<Stage, State>> = {
   replicating: REPLICATING,
-  unclaimed: incomplete('the destination has no readable checkpoint of this source'),
+  unclaimed: {
+    ...incomplete('the destination has no readable checkpoint of this source'),
+    'promote --confirm-cleanup': refuse('DEST_CHECKPOINT_LOST'),
+    'promote --confirm-primary': 'records the cluster that it names as the primary',
+  },
   seeding: incomplete('the destination has only part of a snapshot or a large entry, or no data'),
   resyncing: {
     ...incomplete('a resync has rewritten only part of the destination'),
@@ -140,6 +168,7 @@ export const STATES: Readonly<Record<Stage, State>> = {
     instead: [FAIL_OVER],
     promote: 'finishes it',
     [FAIL_OVER]: 'finishes it',
+    'promote --confirm-primary': REPLICATING['promote --confirm-primary'],
     ...standbyOnly('finishes it once every instance has stopped'),
     failback: refuse('FAILBACK_REFUSED'),
   },
@@ -155,16 +184,35 @@ export const STATES: Readonly<Record<Stage, State>> = {
     ...incomplete(
       'a failback has not begun to overwrite this cluster, which still has all its own data',
     ),
+    ...FAILING_BACK,
     [STANDBY_ONLY]: refuse('FAILBACK_UNDER_WAY', undefined, ['failback --abort']),
     'failback --abort': 'keeps that data, so that clients can move here',
   },
   'failing-back: seeding': {
     ...incomplete('a failback has overwritten only part of the old source'),
+    ...FAILING_BACK,
     'failback --abort': refuse(
       'FAILBACK_REFUSED',
       'it is too late to abort: {the old source} is being overwritten. Its data is in the folder failback-TIME of the data directory',
     ),
   },
+};
+
+const OPENING = ['promoted: opening', 'rehearsing: opening'] as const;
+
+export const PROMOTION_STEPS: StepRows<PromotionStep, Stage> = {
+  'asking the source': ['replicating'],
+  draining: ['replicating'],
+  checking: ['replicating'],
+  measuring: ['replicating'],
+  'ending replication': ['replicating', ...OPENING],
+  'raising the revision': OPENING,
+  'writing keys once more': OPENING,
+  'giving leases their own lifetimes': OPENING,
+  'ending our keepalives': OPENING,
+  'settling leases': ['promoted'],
+  done: ['promoted', 'rehearsing'],
+  refused: ['replicating'],
 };
 
 const NOT_WRITING: RoleRow = {
@@ -209,6 +257,14 @@ export const ROLES = {
     [FAIL_OVER]: 'promotes the destination as it is',
   },
 } as const satisfies Record<string, RoleRow>;
+
+/** What the service's status adds to the stage, for a command that runs in a process of its own. */
+export const CONDITIONS = {
+  'running a promotion': {
+    reason: 'a promotion is running, so wait until it has opened the standby',
+    'promote --undo': refuse('PROMOTE_UNDER_WAY'),
+  },
+} as const satisfies Record<string, Row>;
 
 /** Throws if the checkpoint's stage refuses the command. */
 export function admitAt(checkpoint: Checkpoint | undefined, form: CommandForm): void {

@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
@@ -11,7 +12,6 @@ import {
   type PromotionIssue,
   type PromotionRequest,
   type PromotionStatus,
-  type PromotionStep,
   type StepProgress,
   stepProgress,
 } from '../../server/promotion/types.ts';

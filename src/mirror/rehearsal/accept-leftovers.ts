@@ -1,12 +1,11 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { checkpointKey, filterHash } from '../../checkpoint/checkpoint.ts';
-import { isRehearsing } from '../../checkpoint/opening.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { rehearsalNotUndone } from '../../server/promotion/undo.ts';
 import { LeftoverStore } from '../audit/leftover-record.ts';
+import { admitAt } from '../guards/state-table.ts';
 
 /** Ends the search for what a test has left at the standby. Returns false if there is none. */
 export async function acceptLeftovers(config: Config, client: EtcdClient): Promise<boolean> {
@@ -21,7 +20,7 @@ export async function acceptLeftovers(config: Config, client: EtcdClient): Promi
       "could not find this pair's checkpoint: pass the --config and --data-dir of `run`, and undo any rehearsal first";
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
   }
-  if (isRehearsing(own)) throw rehearsalNotUndone();
+  admitAt(own, 'promote --confirm-cleanup');
   const key = checkpointKey(filter.checkpointPrefix, own.clusterId);
   return await new LeftoverStore(client, key).remove();
 }

@@ -1,17 +1,11 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { rehearsalNotUndone } from '../../server/promotion/undo.ts';
 import { changed } from '../records/undo-record.ts';
 import type { Controller } from './controller.ts';
 
 /** Ends the hold on the standby's writes (../requests/write-hold.ts). Returns false if there is none. */
-export async function confirmCleanup({ store, records, direction }: Controller): Promise<boolean> {
-  const requireNoOperation = (): void => {
-    const { undo, pending, failback } = store.record;
-    if (undo?.promotion !== undefined) throw rehearsalNotUndone();
-    if ((pending ?? failback) !== undefined)
-      throw new SyncerError('PROMOTE_UNDER_WAY', 'wait until the switchover or failback has ended');
-  };
-  requireNoOperation();
+export async function confirmCleanup(controller: Controller): Promise<boolean> {
+  const { records, direction } = controller;
+  controller.admit('confirm-cleanup');
   if (direction?.role === 'promoted') return false;
   const hold = direction?.opened?.session.hold;
   if (hold === undefined) {
@@ -20,7 +14,7 @@ export async function confirmCleanup({ store, records, direction }: Controller):
   }
   if (!hold.isActive) return false;
   await records.changeUndo(record => {
-    requireNoOperation();
+    controller.admit('confirm-cleanup');
     return changed(record, { confirmedMarks: hold.marks });
   });
   return true;

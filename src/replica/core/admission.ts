@@ -11,6 +11,7 @@ const FORMS = {
   promote: 'promote',
   rehearse: 'promote --rehearsal',
   undo: 'promote --undo',
+  'confirm-cleanup': 'promote --confirm-cleanup',
   'fail-over': FAIL_OVER,
   switchover: 'switchover',
   'abort-switchover': 'switchover --abort',

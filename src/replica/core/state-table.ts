@@ -1,5 +1,5 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
-import { type Cell, type Row, refuse } from '../../base/errors/state-table.ts';
+import { type Cell, refuse, type Row, type StepRows } from '../../base/errors/state-table.ts';
 import {
   type CommandForm,
   FAIL_OVER,
@@ -7,7 +7,7 @@ import {
   STANDBY_ONLY,
 } from '../../base/model/commands.ts';
 import type { Role } from './role.ts';
-import type { AdoptionStep, FailbackStep } from './steps.ts';
+import type { AdoptionStep, FailbackStep, ReplicaPromotionStep } from './steps.ts';
 import type { SwitchoverProgress } from './switchover.ts';
 import type { UndoStep } from './undo.ts';
 
@@ -49,6 +49,10 @@ const NO_REHEARSAL = refuse(
   [],
 );
 
+/** For an operation that fences a cluster. */
+const CONFIRMS_WRITABLE =
+  'records the cluster that it names as the primary, if that has its own leader';
+
 const ACTIVE: State = {
   reason: 'the standby is replicating',
   run: 'continues to replicate',
@@ -56,6 +60,11 @@ const ACTIVE: State = {
   [FAIL_OVER]: 'fails over, also if the source is down',
   'promote --rehearsal': 'begins a rehearsal',
   'promote --undo': 'reports that the standby is not promoted',
+  'promote --confirm-cleanup':
+    "ends a rehearsal's hold on writes, if this instance leads the standby",
+  'promote --confirm-primary': 'records the source as the primary, but refuses the standby',
+  undo: 'takes writes back at the source',
+  release: 'finds nothing to release at the source, and refuses the standby',
   ...standbyOnly('fails over once every instance has stopped'),
   switchover: 'swaps the roles of the clusters',
   'switchover --abort': refuse('SWITCHOVER_REFUSED', 'no switchover is in progress', []),
@@ -87,6 +96,8 @@ const ADOPTING: State = {
   ...promotions(refuse('PROMOTE_INCONSISTENT')),
   ...standbyOnly('reports that the cluster is not a standby yet'),
   adopt: 'finishes the adoption, or starts it again',
+  'promote --confirm-primary': CONFIRMS_WRITABLE,
+  release: 'frees a cluster that is fenced, but not seeded yet',
 };
 
 const PROMOTING: State = {
@@ -98,6 +109,7 @@ const PROMOTING: State = {
   [FAIL_OVER]: 'follows it to its end',
   'promote --undo': refuse('PROMOTE_UNDER_WAY'),
   'leave --release-standby': 'reports that the standby is being promoted',
+  undo: 'takes writes back at the source or, once replication has ended for good, at the standby',
 };
 
 const PROMOTION_RUNNING: State = { ...PROMOTING, failback: refuse('FAILBACK_REFUSED') };
@@ -109,6 +121,10 @@ const PROMOTED: State = {
   run: 'waits for a failback, with --after-promote',
   ...promotions(refuse('STANDBY_REMOVED', undefined, [])),
   'promote --undo': 'takes the promotion back, with --cluster-id',
+  'promote --confirm-cleanup': 'reports that there is nothing to confirm',
+  'promote --confirm-primary': 'records the cluster that it names as the primary',
+  undo: 'takes writes back at the promoted cluster',
+  release: 'finds nothing to release',
   ...standbyOnly('reports that the standby has been promoted'),
   failback: 'makes the old source its standby',
 };
@@ -122,6 +138,12 @@ const REHEARSING: State = {
   [FAIL_OVER]: "fails over without the test's writes",
   'promote --rehearsal': refuse('PROMOTE_UNDER_WAY'),
   'promote --undo': 'ends it',
+  'promote --confirm-cleanup': refuse(
+    'PROMOTE_UNDER_WAY',
+    'the standby is still open to the test',
+    ['promote --undo'],
+  ),
+  release: PROMOTED.release,
   [STANDBY_ONLY]: refuse(
     'PROMOTE_INCONSISTENT',
     "the standby holds a rehearsal's writes, and lacks the source's since it began. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
@@ -140,6 +162,11 @@ const UNDOING: State = {
   instead: ['promote --undo'],
   [FAIL_OVER]: "finishes a rehearsal's undo or rolls back a promotion's, and fails over",
   'promote --undo': 'follows it to its end',
+  'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
+  'promote --confirm-primary':
+    'records the cluster that it names as the primary, unless that is fenced or rehearsing',
+  undo: 'takes writes back at the primary, unless that is fenced',
+  release: 'frees a standby that is not seeded yet, without promoting it',
   [STANDBY_ONLY]: refuse(
     'PROMOTE_INCONSISTENT',
     "an undo has not replaced the standby's own writes by the source's yet. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
@@ -158,6 +185,10 @@ const SWITCHING: State = {
   'promote --undo': refuse('SWITCHOVER_UNDER_WAY'),
   switchover: refuse('SWITCHOVER_UNDER_WAY'),
   'switchover --abort': 'rolls it back',
+  'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY', undefined, []),
+  'promote --confirm-primary': CONFIRMS_WRITABLE,
+  undo: UNDOING.undo,
+  release: 'makes the source writable again',
   failback: refuse('SWITCHOVER_UNDER_WAY'),
   ...noDismantling('SWITCHOVER_UNDER_WAY'),
 };
@@ -167,6 +198,7 @@ const SWITCHING_FOR_GOOD: State = {
   reason: 'a switchover has passed its point of no return, and has to finish',
   instead: [],
   run: 'finishes it',
+  release: refuse('RELEASE_REFUSED'),
   'switchover --abort': refuse('SWITCHOVER_REFUSED'),
 };
 
@@ -180,6 +212,9 @@ const FAILING_BACK: State = {
   switchover: refuse('FAILBACK_UNDER_WAY'),
   failback: refuse('FAILBACK_UNDER_WAY'),
   'failback --abort': 'rolls it back',
+  'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY', undefined, []),
+  'promote --confirm-primary': CONFIRMS_WRITABLE,
+  release: 'frees an old source that is not seeded yet, unless it can reach the promoted cluster',
   ...noDismantling('FAILBACK_UNDER_WAY'),
 };
 
@@ -222,6 +257,7 @@ export const STATES: Readonly<Record<StateName, State>> = {
     instead: [],
     [FAIL_OVER]: refuse('PROMOTE_UNDER_WAY'),
     'promote --undo': refuse('PROMOTE_UNDER_WAY'),
+    'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
     switchover: refuse('SWITCHOVER_UNDER_WAY'),
     failback: refuse('PROMOTE_UNDER_WAY'),
     ...noDismantling('PROMOTE_UNDER_WAY'),
@@ -249,6 +285,7 @@ export const STATES: Readonly<Record<StateName, State>> = {
     ...SWITCHING_FOR_GOOD,
     instead: ['switchover --force'],
     'switchover --force': 'finishes it if the source is dead',
+    release: 'makes the source writable again, unless the claim is committed',
   },
   'switching: promoting': SWITCHING_FOR_GOOD,
   // A rollback may wait for a dead source, and must not prevent a failover.
@@ -279,6 +316,19 @@ export const STATES: Readonly<Record<StateName, State>> = {
       'the old source has been saved, and is being overwritten, so the failback has to finish',
     ),
   },
+};
+
+/** After a restart, the role says that replication has ended. */
+const RECORDED = ['promoting: recorded', 'promoting', 'entering-rehearsal'] as const;
+
+export const PROMOTION_STEPS: StepRows<ReplicaPromotionStep, StateName> = {
+  'asking the source': ['promoting: running'],
+  draining: ['promoting: running'],
+  checking: ['promoting: running'],
+  'ending replication': RECORDED,
+  'raising the revision': RECORDED,
+  done: ['promoted', 'rehearsing'],
+  refused: ['active'],
 };
 
 const PASSIVE = 'this instance is passive; the active instance is {another one}';
@@ -325,5 +375,7 @@ export const CONDITIONS = {
     'promote --undo': refuse('SWITCHOVER_UNDER_WAY'),
     switchover: refuse('SWITCHOVER_REFUSED'),
     failback: PROMOTED.failback,
+    'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
+    release: 'makes the source writable again, unless it can reach the promoted cluster',
   },
 } as const satisfies Record<string, Row>;

@@ -9,11 +9,11 @@ import type {
   PromotionIssue,
   PromotionRequest,
   PromotionStatus,
-  PromotionStep,
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
 import { describeProblem, describeProblems, type Problem } from '../core/readiness.ts';
 import type { LostRevisions } from '../core/skip-revisions.ts';
+import type { ReplicaPromotionStep } from '../core/steps.ts';
 import {
   FAILOVER_BLOCKERS,
   type FailoverBlocker,
@@ -69,7 +69,7 @@ export class ReplicaPromotion implements Promotion {
   readonly #options: ReplicaPromotionOptions;
   #startedMs: number;
   readonly #cancellation = new AbortController();
-  #step: PromotionStep = 'asking the source';
+  #step: ReplicaPromotionStep = 'asking the source';
   #isSourceReachable = false;
   /** undefined until the standby accepts writes. */
   #promotedAt: Date | undefined;

@@ -6,11 +6,7 @@ import { formatCount } from '../../base/util/units.ts';
 import { WOULD_FREE_QUOTA } from '../../clusters/free-quota.ts';
 import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
-import type {
-  PromotionRequest,
-  PromotionStatus,
-  PromotionStep,
-} from '../../server/promotion/types.ts';
+import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import {
   hasPromotionMark,
@@ -22,6 +18,7 @@ import { hasUndoMark } from '../cluster/undo-mark.ts';
 import { HeldRequests } from '../core/held-requests.ts';
 import { MAX_SKIPPED_REVISIONS, MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
 import { STATES } from '../core/state-table.ts';
+import type { ReplicaPromotionStep } from '../core/steps.ts';
 import { isStandbyLog } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
@@ -70,7 +67,7 @@ export class ReplicaStandbyPromotion {
   readonly #cancellation = new AbortController();
   readonly #writes = new HeldRequests<Entry>();
   readonly #warnings = new Set<string>();
-  #step: PromotionStep = 'checking';
+  #step: ReplicaPromotionStep = 'checking';
   #survey: Survey | undefined;
   /** 0 until the virtual members have been seen. */
   #source = 0n;

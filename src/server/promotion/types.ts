@@ -1,5 +1,6 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { formatCount } from '../../base/util/units.ts';
 
 /*
@@ -54,26 +55,6 @@ export interface PromotionRequest {
   /** --cluster-id, in hex: confirms a failover at a standby that has lost the proof of its rehearsal. */
   readonly standbyId?: string;
 }
-
-/**
- * The steps of a promotion, in order, as reported in /status. STEP_LABELS says what the less
- * obvious ones mean. After `refused`, replication continues as before.
- */
-const STEPS = [
-  'asking the source',
-  'draining',
-  'checking',
-  'measuring',
-  'ending replication',
-  'raising the revision',
-  'writing keys once more',
-  'giving leases their own lifetimes',
-  'ending our keepalives',
-  'settling leases',
-  'done',
-  'refused',
-] as const;
-export type PromotionStep = (typeof STEPS)[number];
 
 const STEP_LABELS: Readonly<Partial<Record<PromotionStep, string>>> = {
   'asking the source': 'querying the source',

@@ -1,5 +1,3 @@
-import { SyncerError } from '../../base/errors/errors.ts';
-
 /** What `promote --undo` has found, in both modes. It is `plan` in the output of --json. */
 export interface UndoPlan {
   /** False for a real promotion. */
@@ -15,9 +13,4 @@ export interface UndoPlan {
   readonly unproven?: true | undefined;
   readonly blockers: readonly string[];
   readonly warnings: readonly string[];
-}
-
-export function rehearsalNotUndone(): SyncerError {
-  const text = 'the standby is still open to the test: run `etcd-syncer promote --undo` first';
-  return new SyncerError('PROMOTE_UNDER_WAY', text);
 }

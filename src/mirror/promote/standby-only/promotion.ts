@@ -5,6 +5,7 @@ import {
   toSyncerError,
 } from '../../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../../base/model/bytes.ts';
+import type { PromotionStep } from '../../../base/model/promotion-step.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { retry } from '../../../base/util/retry.ts';
@@ -16,7 +17,6 @@ import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
-  type PromotionStep,
   type StepProgress,
   stepProgress,
 } from '../../../server/promotion/types.ts';
