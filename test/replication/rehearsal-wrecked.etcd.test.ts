@@ -1,7 +1,8 @@
 // @module-tag ci
 
-import { readdirSync } from 'node:fs';
+import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
+import { startRepeating } from '../../src/base/util/pause.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents, settledDifferences } from '../kit/compare.ts';
@@ -176,6 +177,56 @@ describe('after the test has wrecked the standby', { retry: 0 }, () => {
     await command(FAIL_OVER);
     const keys = await standby.etcdctl(['get', 'a', '--from-key', '--keys-only']);
     expect(keys.trim().split(/\n+/)).toEqual(['app/a', 'app/b', 'app/late', 'tenant/0']);
+  });
+
+  longTest.each([
+    { args: UNDO, flags: ['--ha'] },
+    { args: FAIL_OVER, flags: [] },
+  ])(
+    '$args accepts a rebuilt standby by its new ID',
+    async ({ args, flags }) => {
+      await using mirror = await startPair(flags);
+      const { source, standby, syncer, command } = mirror;
+      await rehearse(mirror);
+      const expected = await readContents(source.endpoints);
+      for (const member of standby.members) {
+        await member.stop('SIGKILL');
+        rmSync(member.dataDir, { recursive: true });
+        member.start(['--initial-cluster-token=rebuilt']);
+      }
+      await standby.ready();
+      await run(standby, 'put own test');
+      if (args === FAIL_OVER) await source.members[0]?.stop('SIGKILL');
+
+      const refusal = await command(args, args === UNDO ? 2 : 3);
+      expect(refusal).toContain('now lead to cluster');
+      expect(refusal).not.toContain('replication continues');
+      const output = await command([...args, /--cluster-id=\w+/.exec(refusal)?.[0] ?? '']);
+      expect(await readContents(standby.endpoints)).toEqual(expected);
+      if (args === FAIL_OVER) return;
+      expect(output).toMatch(/Restart its readers.*Saved 1 change.*--confirm-cleanup/s);
+      await syncer.kill();
+      syncer.start();
+      await run(source, 'put app/later source');
+      await syncer.caughtUp();
+    },
+    180_000,
+  );
+
+  longTest('commands name the rehearsal, and its running test', async () => {
+    await using mirror = await startPair();
+    const { source, standby, syncer, command } = mirror;
+    await rehearse(mirror);
+    const revision = await revisionOf(source);
+    for (const args of [['probe'], ['check'], ['check', '--repair']]) {
+      await using program = new Program([...args, `--data-dir=${syncer.dataDir}`]);
+      expect(await program.exited()).toBe(3);
+      expect(program.stderr).toContain('promote --undo');
+      expect(program.stderr.includes('REPAIR_NOT_NOW')).toBe(args.includes('--repair'));
+    }
+    expect(await revisionOf(source)).toBe(revision);
+    await using _test = startRepeating(() => run(standby, 'put own test'), 0);
+    expect(await command([...UNDO, '--dry-run'])).toContain('still receiving writes ("own")');
   });
 
   longTest('a refused --standby-only frees nothing', async () => {

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { admitIn } from '../../base/errors/state-table.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { WAIT_SECONDS } from '../../mirror/check/check.ts';
@@ -6,7 +7,9 @@ import { planRepair } from '../../mirror/check/repair-plan.ts';
 import type { CheckReport } from '../../mirror/check/report.ts';
 import { scopeOf } from '../../mirror/check/scope.ts';
 import { compareWithSnapshot } from '../../mirror/check/snapshot-check.ts';
+import { STATES } from '../../mirror/guards/state-table.ts';
 import { openDestination } from '../../pair/destination.ts';
+import { isStandbyRehearsing } from '../../pair/is-rehearsing.ts';
 import { openRunning } from '../../server/admin-client.ts';
 import { addOptions, parseClusterId, parseCount } from '../options/command-options.ts';
 import { loadKeyConfig } from '../options/load-config.ts';
@@ -145,6 +148,8 @@ async function check(config: Config, flags: CheckFlags): Promise<CheckOutcome> {
     };
     const { snapshot, clusterId } = flags;
     if (snapshot === undefined || clusterId === undefined) {
+      if (flags.repair === true && (await isStandbyRehearsing(config, access.client)))
+        admitIn(STATES.rehearsing, 'check --repair');
       return await checkAndRepair(config, flags, common);
     }
     const dataDir = config.dataDir.path;

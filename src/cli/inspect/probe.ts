@@ -1,4 +1,5 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import type { Percentiles } from '../../base/util/percentiles.ts';
@@ -11,6 +12,7 @@ import { parseDuration } from '../../config/values.ts';
 import { type ProbeReport, runProbe } from '../../mirror/check/probe.ts';
 import { ProbedEtcd, type ProbedSource } from '../../mirror/check/probed-source.ts';
 import { openDestination } from '../../pair/destination.ts';
+import { isStandbyRehearsing } from '../../pair/is-rehearsing.ts';
 import { openEnsembleAccess } from '../../sources/zookeeper/check/ensemble-access.ts';
 import { ProbedEnsemble } from '../../sources/zookeeper/check/probed-ensemble.ts';
 import { addOptions } from '../options/command-options.ts';
@@ -89,6 +91,11 @@ async function probe(config: Config, flags: ProbeFlags): Promise<ProbeReport> {
     });
   }
   using destination = await openDestination(contextOf(config, logger));
+  if (await isStandbyRehearsing(config, destination.client)) {
+    const text =
+      'a rehearsal has paused replication, so no key would arrive: `etcd-syncer promote --undo` ends it';
+    throw new SyncerError('PROMOTE_UNDER_WAY', text);
+  }
   using source = await openProbedSource(config, logger);
   const defaultCount = flags.duration === undefined ? 100 : Number.MAX_SAFE_INTEGER;
   return await runProbe({

@@ -83,11 +83,15 @@ export function promotionText(status: PromotionStatus, url?: string): string {
   ];
   // A promotion that ended before it contacted the source or the standby has no positions.
   const all: readonly Row[] = [['instance', url], ...(status.cluster_id === '0' ? [] : positions)];
-  const refusal =
-    url === undefined
-      ? 'Not promoted. Replication is not running: start the service again.'
-      : 'Not promoted; replication continues.';
-  return reportText(status, all, refusal);
+  return reportText(status, all, refusalHeadline(status, url));
+}
+
+function refusalHeadline({ error }: PromotionStatus, url: string | undefined): string {
+  if (url === undefined)
+    return 'Not promoted. Replication is not running: start the service again.';
+  // A rehearsal or a fault at the standby holds up replication too.
+  const isHeldUp = error?.code === 'PROMOTE_UNDER_WAY' || error?.code.startsWith('DEST_');
+  return isHeldUp ? 'Not promoted.' : 'Not promoted; replication continues.';
 }
 
 /** Formats the result of --standby-only, which knows the source only through the standby's data. */

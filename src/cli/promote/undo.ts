@@ -7,6 +7,7 @@ import type { SavedChanges } from '../../old-source/save.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import {
+  CONFIRM_CLEANUP,
   describeHold,
   RELEASE_HOLD,
   type WriteHoldStatus,
@@ -141,7 +142,7 @@ function useLines({ later_revisions: later }: UndoPlan, service: Status | undefi
   ].filter(line => line !== false);
 }
 
-function endLines({ outcome, saved, unsaved, pending, write_hold }: UndoResult): string[] {
+function endLines({ outcome, plan, saved, unsaved, pending, write_hold }: UndoResult): string[] {
   if (outcome === 'ready' || outcome === 'not-ready') return [outcome.replace('-', ' ')];
   const lost = saved?.compacted_revision;
   return [
@@ -153,7 +154,9 @@ function endLines({ outcome, saved, unsaved, pending, write_hold }: UndoResult):
     outcome === 'undone' ? 'The promotion is undone.' : 'The standby is not promoted.',
     pending && `It is not known to have caught up, because ${pending}.`,
     outcome === 'undone' && pending === undefined && 'The standby has caught up with the source.',
-    write_hold?.suspends_forwarding && `Warning: ${describeHold(write_hold)}. ${RELEASE_HOLD}`,
+    write_hold?.suspends_forwarding
+      ? `Warning: ${describeHold(write_hold)}. ${RELEASE_HOLD}`
+      : plan?.rehearsal && `Once no client of the test is left, run ${CONFIRM_CLEANUP}.`,
   ].filter(line => typeof line === 'string');
 }
 

@@ -88,7 +88,11 @@ export class AlignedPairs {
         return { index, sourceRevision, destinationRevision: revision };
       }
       if (checkpoint.opening !== undefined) {
-        const text = `${reason}; use --snapshot to compare its earlier state with a snapshot of the source`;
+        const undo =
+          checkpoint.opening.kind === 'rehearsing'
+            ? 'end it with `etcd-syncer promote --undo`, or '
+            : '';
+        const text = `${reason}; ${undo}use --snapshot to compare its earlier state with a snapshot of the source`;
         throw new SyncerError('CHECK_NO_PAIR', text);
       }
       if (performance.now() > deadline) throw new SyncerError('CHECK_NO_PAIR', reason);

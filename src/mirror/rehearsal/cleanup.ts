@@ -86,7 +86,8 @@ export class Cleanup {
     if (!(await mayContinue())) return;
     await new LeftoverStore(client, this.#key).add({
       history: checkpoint.history,
-      revision: await this.#openRevision(),
+      // A restore may have lowered it.
+      revision: Math.min(await this.#openRevision(), current.revision),
       version: this.#ownership.leases ? 0 : current.version + 1,
       auth: auth.kept.map(digestOf),
       leases: leases.kept.map(String),

@@ -25,7 +25,9 @@ import { findObjection } from '../../clusters/overwrite/guard.ts';
 import { PrimaryStore } from '../../clusters/primary/store.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { readHeader } from '../../etcd/client/header.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
+import { sameClusterError } from '../writer/refuse-source.ts';
 import { localRehearsal } from './local-record.ts';
 import { RehearsalMarker } from './marker.ts';
 import { isRolledBack } from './standby-keys.ts';
@@ -55,7 +57,11 @@ interface CheckpointKey {
   readonly isSealed: boolean;
 }
 
-export type StandbyEvidence = CheckpointKey & { readonly evidence: UndoEvidence };
+export type StandbyEvidence = CheckpointKey & {
+  readonly evidence: UndoEvidence;
+  /** The ID at the start of the rehearsal, if another cluster has taken the standby's place. */
+  readonly formerId?: bigint | undefined;
+};
 
 export function keyOf({ context, checkpoint }: PromotedStandby): ByteString {
   return checkpointKey(utf8ToByteString(context.config.checkpointPrefix), checkpoint.clusterId);
@@ -69,10 +75,10 @@ export async function findRehearsal(
 ): Promise<RehearsalCheckpoint | undefined> {
   const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), sourceId);
   const local = await localRehearsal(config.dataDir).read();
-  const { checkpoint, standbyId, isSealed } = await readKey(client, key, local?.checkpoint);
+  const { checkpoint, isSealed } = await readKey(client, key, local?.checkpoint);
   if (checkpoint !== undefined || isSealed)
     return isRehearsing(checkpoint) ? checkpoint : undefined;
-  return local?.standbyId === standbyId ? local.checkpoint : undefined;
+  return local?.checkpoint;
 }
 
 /** Returns undefined if the promotion has been taken back. */
@@ -89,14 +95,42 @@ export async function readEvidence(standby: PromotedStandby): Promise<StandbyEvi
     return stored && { ...found, evidence: { ...undo, mark: compare(stored, opening) } };
   }
   if (found.isSealed) return { ...found, evidence: { ...undo, mark: 'other-promotion' } };
-  refuseReplacedDestination(client, found.standbyId);
+  const formerId = await findFormerId(standby, found.standbyId);
   const roles = { primary: found.standbyId, standby: clusterId };
   const [mark, record] = await Promise.all([
     new RehearsalMarker(client, keyOf(standby)).compare(opening.atMs),
     new PrimaryStore(client, context.config.checkpointPrefix, roles).read(),
   ]);
   const isPrimary = record?.primary === found.standbyId && !record.isAtStandby;
-  return { ...found, evidence: { ...undo, mark, isPrimary } };
+  // A copy of the standby has its marker too, and may have clients of its own.
+  const proof = formerId === undefined ? mark : undefined;
+  return { ...found, formerId, evidence: { ...undo, mark: proof, isPrimary } };
+}
+
+/** A test may restore the standby under a new ID. Throws if the cluster cannot be such a replacement. */
+async function findFormerId(
+  { context, client, checkpoint }: PromotedStandby,
+  standbyId: bigint,
+): Promise<bigint | undefined> {
+  const local = isRehearsing(checkpoint)
+    ? await localRehearsal(context.config.dataDir).read()
+    : undefined;
+  if (local === undefined) refuseReplacedDestination(client, standbyId);
+  if (local === undefined || local.standbyId === standbyId) return undefined;
+  if (standbyId === checkpoint.clusterId) throw sameClusterError(standbyId);
+  return local.standbyId;
+}
+
+/** True if the standby's revisions do not continue those at which it was opened, as after a restore. */
+export async function wasRestored(standby: PromotedStandby): Promise<boolean> {
+  const { revision } = await readHeader(standby.client, keyOf(standby));
+  const { openRevision = 0 } = standby.checkpoint.opening;
+  return revision < openRevision || (await readEvidence(standby))?.formerId !== undefined;
+}
+
+export function describeReplacement({ formerId, standbyId }: StandbyEvidence): string | undefined {
+  if (formerId === undefined) return undefined;
+  return `the rehearsal began at cluster ${formerId.toString(16)}, but the standby's endpoints now lead to cluster ${standbyId.toString(16)}`;
 }
 
 /** Like `readEvidence`, but throws PROMOTE_UNDER_WAY unless the standby may be overwritten. */
@@ -108,17 +142,18 @@ export async function passGuard(standby: PromotedStandby): Promise<StandbyEviden
 }
 
 export function refusalOf(
-  { evidence, standbyId }: StandbyEvidence,
+  found: StandbyEvidence,
   confirmedId: string | undefined,
 ): SyncerError | undefined {
+  const { evidence, standbyId } = found;
   const id = standbyId.toString(16);
   const objection = findObjection(evidence, confirmedId === id);
   if (objection === undefined) return refuseOtherId(standbyId, confirmedId);
-  const remedy =
+  const text =
     objection.kind === 'unproven' && evidence.undoes === 'rehearsal'
-      ? `: if only the test has used it, add --cluster-id=${id} to the undo or the failover`
-      : '';
-  return new SyncerError('PROMOTE_UNDER_WAY', objection.reason + remedy);
+      ? `${describeReplacement(found) ?? objection.reason}: if only the test has used it, add --cluster-id=${id} to the undo or the failover`
+      : objection.reason;
+  return new SyncerError('PROMOTE_UNDER_WAY', text);
 }
 
 /** A failover's --cluster-id must be the standby's, even if it is not needed. */

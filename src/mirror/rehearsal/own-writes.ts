@@ -12,7 +12,7 @@ import { type SaveOutcome, saveRehearsal } from '../../old-source/save-rehearsal
 import { reverseConfig } from '../failback/reverse-options.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
 import { RehearsalCopies } from './copies.ts';
-import { keyOf, type PromotedStandby, passGuard } from './evidence.ts';
+import { keyOf, type PromotedStandby, passGuard, wasRestored } from './evidence.ts';
 
 /* Saves a snapshot of the standby, and its changes since clients could write, as a failback would. */
 
@@ -73,6 +73,7 @@ async function saveOptionsOf(standby: PromotedStandby): Promise<Options> {
   const { dataDir } = context.config;
   const { revision } = await readHeader(client, keyOf(standby));
   const { kind, atMs, openMs, openRevision = 0 } = checkpoint.opening;
+  const opened = openMs === undefined ? revision : openRevision;
   const folder =
     kind === 'rehearsing'
       ? `${dataDir.failbackFolder(new Date(atMs))}-rehearsal`
@@ -82,12 +83,12 @@ async function saveOptionsOf(standby: PromotedStandby): Promise<Options> {
     from: { client, name: 'the standby', revision },
     policy: transferPolicyOf(context),
     folder: resolve(folder),
-    commonRevision: openMs === undefined ? revision : openRevision,
+    commonRevision: (await wasRestored(standby)) ? 0 : opened,
     signal,
   };
 }
 
-function findLaterWrite(
+export function findLaterWrite(
   { context, client, checkpoint: { clusterId } }: PromotedStandby,
   { revision: savedRevision }: { readonly revision: number },
 ): Promise<ByteString | undefined> {

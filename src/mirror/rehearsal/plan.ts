@@ -1,4 +1,5 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { pause } from '../../base/util/pause.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing } from '../../checkpoint/opening.ts';
 import { refuseReplacedDestination } from '../../checkpoint/replaced-destination.ts';
@@ -14,15 +15,27 @@ import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { readHeader } from '../../etcd/client/header.ts';
+import { quote } from '../../etcd/wire/describe.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { Source } from '../source/source.ts';
 import type { Baseline } from './baseline.ts';
 import { Cleanup } from './cleanup.ts';
-import { findRehearsal, type PromotedStandby, passGuard, readEvidence } from './evidence.ts';
+import {
+  describeReplacement,
+  findRehearsal,
+  keyOf,
+  type PromotedStandby,
+  passGuard,
+  readEvidence,
+  wasRestored,
+} from './evidence.ts';
 import { type Damage, inspectDamage } from './inspect.ts';
-import { saveForUndo } from './own-writes.ts';
+import { findLaterWrite, saveForUndo } from './own-writes.ts';
 import { cleanupOfRehearsal, takeBack } from './take-back.ts';
+
+const SAMPLE_MS = 1_000;
 
 export interface MirrorUndo {
   readonly plan: UndoPlan;
@@ -75,7 +88,9 @@ export async function planUndo(
     ? await cleanupOfRehearsal(standby)
     : new Cleanup(standby, sourceNames);
   const warnings = [
+    found && describeReplacement(found),
     ...(damage ? await describeDamage(standby, damage) : []),
+    isRoot && isRehearsal && (await describeWriters(standby)),
     ...(isRoot ? await cleanup.describe() : []),
     !isRehearsal &&
       config.source === 'raft' &&
@@ -90,7 +105,7 @@ export async function planUndo(
       standby_cluster_id: standbyId,
       ...(isUnproven && { unproven: true }),
       blockers,
-      warnings: warnings.filter(each => each !== false),
+      warnings: warnings.filter(each => typeof each === 'string'),
     },
     async carryOut() {
       await passGuard(standby);
@@ -102,14 +117,29 @@ export async function planUndo(
   };
 }
 
+async function describeWriters(standby: PromotedStandby): Promise<string | false> {
+  const read = () => readHeader(standby.client, keyOf(standby));
+  const before = await read();
+  await pause(SAMPLE_MS, standby.signal);
+  if ((await read()).revision === before.revision) return false;
+  const key = await findLaterWrite(standby, before);
+  return (
+    key !== undefined &&
+    `the standby is still receiving writes (${quote(key)}): stop the test's clients`
+  );
+}
+
 async function describeDamage(
-  { context, client, confirmedId }: PromotedStandby,
+  standby: PromotedStandby,
   { blocker, isFull }: Damage,
 ): Promise<string[]> {
+  const { context, client, confirmedId } = standby;
   const { dbSize } = await client.status();
   return [
     confirmedId !== undefined &&
-      `the standby does not prove that it is still in the rehearsal: if only the test has used it, add --cluster-id=${confirmedId}`,
+      `the standby does not prove that it is still in the rehearsal, so the undo needs --cluster-id=${confirmedId}, which confirms that only the test has used it`,
+    (await wasRestored(standby)) &&
+      "the standby has been restored or rebuilt. Restart its readers after the undo, because their watches may miss changes. The test's writes cannot be told from the restored data, so all of it is saved as changes",
     isFull &&
       blocker === undefined &&
       'the standby has reached its quota, so it will be compacted and defragmented',
