@@ -1,3 +1,4 @@
+import { orAborted } from '../base/util/or-aborted.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toNumber } from '../etcd/client/int64.ts';
 import { Maintenance } from '../etcd/client/maintenance.ts';
@@ -21,11 +22,12 @@ export async function freeQuota(
   testKeys: TestKeys | undefined,
 ): Promise<string> {
   const fullBytes = toNumber((await clients[0].status()).dbSize);
-  const needsMore = (await shrink(clients)) > MAX_REMAINING * fullBytes && testKeys !== undefined;
+  const needsMore =
+    (await reclaimSpace(clients)) > MAX_REMAINING * fullBytes && testKeys !== undefined;
   if (needsMore) {
     // Without the alarm, another process has finished, and new keys may be those of real clients.
     await testKeys.discard('create_revision', () => isFull(clients[0]));
-    await shrink(clients);
+    await reclaimSpace(clients);
   }
   using maintenance = await Maintenance.connect(clients[0]);
   await maintenance.disarm();
@@ -39,13 +41,16 @@ export async function isFull(client: EtcdClient): Promise<boolean> {
   return (await client.status()).errors.some(text => text.includes('NOSPACE'));
 }
 
-/** Returns the size of the largest database. */
-async function shrink(clients: readonly EtcdClient[]): Promise<number> {
+/** Discards all history, and shrinks the members' files. Returns the size of the largest. */
+export async function reclaimSpace(
+  clients: readonly EtcdClient[],
+  signal = new AbortController().signal,
+): Promise<number> {
   let largest = 0;
   for (const client of clients) {
     using maintenance = await Maintenance.connect(client);
-    await maintenance.compact();
-    largest = Math.max(largest, await maintenance.defragment());
+    await orAborted(maintenance.compact(), signal);
+    largest = Math.max(largest, await orAborted(maintenance.defragment(), signal));
   }
   return largest;
 }

@@ -1,12 +1,11 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
+import { reclaimSpace } from '../../clusters/free-quota.ts';
 import { TestKeys } from '../../clusters/test-keys.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
-import { Maintenance } from '../../etcd/client/maintenance.ts';
 import type { MemberClient } from '../adoption/member-clients.ts';
 import { namesOf } from '../recovery/members.ts';
 
@@ -39,20 +38,16 @@ export async function shrink(
   openRevision: number,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const { client } = required(members[0], 'a full member');
+  const clients = members.map(member => member.client);
+  const client = required(clients[0], 'a full member');
   const filter = keyFilterOf(config);
   const keys = new TestKeys({ client, filter, ownsKeys: true, openRevision, signal });
-  const shrinkAt = async (member: MemberClient): Promise<void> => {
-    using maintenance = await Maintenance.connect(member.client);
-    await orAborted(maintenance.compact(), signal);
-    await orAborted(maintenance.defragment(), signal);
-  };
   let reason = "discarding the test's keys frees too little";
   try {
     // The standby's readers would see a key of the source vanish, so those go last.
     for (const by of ['create_revision', 'mod_revision'] as const) {
       await keys.discard(by, async () => true);
-      for (const member of members) await shrinkAt(member);
+      await reclaimSpace(clients, signal);
       if ((await findFull(members)).length === 0) return undefined;
     }
   } catch (error) {
