@@ -10,7 +10,7 @@ import {
   removeSharedLearner,
 } from '../sources/raft/ha/remove-shared-learner.ts';
 import { recordLeft } from '../storage/data-dir/left-learner.ts';
-import { admitByRecords } from './admit.ts';
+import { warnOfUnfinished } from './unfinished.ts';
 
 const ASK_OTHERS =
   'With --ha, another instance may have added a newer learner: run this command there too.';
@@ -33,7 +33,7 @@ export interface Departure {
  * @param context in the current direction of replication
  */
 export async function leaveSource(context: Context): Promise<Departure> {
-  await admitByRecords(context, 'leave');
+  await warnOfUnfinished(context, 'leave');
   const { dataDir, ha } = context.config;
   const local = await unlessUnknown(readLocalStatus(context), context);
   const isShared = local ? local.ha !== undefined : ha || existsSync(dataDir.instances);

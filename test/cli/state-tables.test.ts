@@ -39,6 +39,11 @@ describe.each(Object.entries(STATE_TABLES))('%s', (_, rows) => {
   });
 });
 
+test('no state refuses `leave` or `reset`, since its standby may be lost for good', () => {
+  for (const row of Object.values(STATE_TABLES).flatMap(rows => Object.values(rows)))
+    expect(refusalIn(row, 'leave') ?? refusalIn(row, 'reset')).toBeUndefined();
+});
+
 test('a refusal says what each suggested command does', () => {
   expect(refusalIn(STATES['switching: claiming'], 'promote')).toMatchObject({
     code: 'SWITCHOVER_UNDER_WAY',
@@ -46,7 +51,7 @@ test('a refusal says what each suggested command does', () => {
   });
 });
 
-test("`leave` and `reset` keep a rehearsal's learner and data, unless forced", async () => {
+test("`reset` empties a rehearsal's data directory", async () => {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-states-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   const clusters = { source: 1n, standby: 2n, learner: 3n, members: [4n] };
@@ -55,8 +60,6 @@ test("`leave` and `reset` keep a rehearsal's learner and data, unless forced", a
   writeFileSync(join(dir, 'switchover.json'), printRecord({ count: 0, undo }));
   writeFileSync(join(dir, 'standby.json'), '');
   const run = (line: string) => parse([...line.split(' '), `--data-dir=${dir}`]);
-  for (const line of ['leave', 'reset --yes'])
-    await expect(run(line)).rejects.toMatchObject({ code: 'PROMOTE_UNDER_WAY' });
-  await run('reset --yes --force');
+  await run('reset --yes');
   await expect(run('reset --yes')).rejects.toMatchObject({ code: 'DATA_DIR' });
 });

@@ -25,7 +25,7 @@ export const COMMAND_FORMS = {
   check: ['check --repair'],
   auth: ['auth settle'],
   leave: ['leave', 'leave --release-standby'],
-  reset: ['reset', 'reset --force'],
+  reset: ['reset'],
   release: ['release'],
   undo: ['undo'],
   probe: 'writes only its own key, at the source',

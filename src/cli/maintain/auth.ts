@@ -3,7 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { HELD_AUTH_PATHS } from '../../mirror/ha/held-auth-routes.ts';
 import { HeldAuthFiles, type HeldAuthRecord } from '../../mirror/writer/auth/held-auth.ts';
-import { admitByRecords } from '../../pair/admit.ts';
+import { warnOfUnfinished } from '../../pair/unfinished.ts';
 import { openSocket, type RunningSyncer } from '../../server/admin-client.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
@@ -45,7 +45,7 @@ export function authCommand(parent: Command): void {
     .argument('<subject>', 'a user name, `role:NAME` or `auth`, as printed by `auth held`')
     .action(async (subject: string, options) => {
       const config = configOf(options);
-      await admitByRecords({ config, logger: stderrLogger(config) }, 'auth settle');
+      await warnOfUnfinished({ config, logger: stderrLogger(config) }, 'auth settle');
       const held = await openHeld(options);
       // `auth held` prints names escaped. An exact match takes precedence over an escaped one.
       const subjects = held.items.map(item => item.subject);

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import type { Command } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
-import { admitByRecords } from '../../pair/admit.ts';
+import { warnOfUnfinished } from '../../pair/unfinished.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
@@ -18,7 +18,6 @@ It keeps what the clusters cannot give back: the history, and the data that was 
 export function resetCommand(parent: Command): void {
   addOptions(parent.command('reset'), 'log-dump')
     .description("empty a stopped etcd-syncer's data directory, except for the history")
-    .option('--force', 'also during a rehearsal or an unfinished operation')
     .option('--yes', 'do not ask for confirmation')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Record<string, unknown> & { readonly yes?: boolean }) => {
@@ -27,10 +26,7 @@ export function resetCommand(parent: Command): void {
       requireDataDir(dataDir);
       const lock = await dataDir.lock();
       try {
-        await admitByRecords(
-          { config, logger: stderrLogger(config) },
-          flags.force ? 'reset --force' : 'reset',
-        );
+        await warnOfUnfinished({ config, logger: stderrLogger(config) }, 'reset');
         const name = printable(dataDir.path);
         await confirm(`Delete the log and state in ${name}, which a failover needs?`, flags);
         await dataDir.reset(new Date());

@@ -74,7 +74,6 @@ const REPLICATING: State = {
   'auth settle': 'marks a held change as resolved',
   leave: 'removes the learner',
   reset: 'empties the data directory',
-  'reset --force': 'empties the data directory',
 };
 
 const incomplete = (reason: string): State => ({
@@ -127,14 +126,10 @@ const REHEARSING: State = {
   [STANDBY_AS_IT_IS]: "promotes it with the test's writes",
   failback: refuse('FAILBACK_REFUSED', 'the standby is in a rehearsal', ['promote --undo']),
   ...NO_OVERWRITE,
-  'auth settle': refuse(
-    'PROMOTE_UNDER_WAY',
-    'a rehearsal is in progress, and changes made at the standby will be discarded',
-    ['promote --undo'],
-  ),
-  leave: refuse('PROMOTE_UNDER_WAY', undefined, ['promote --undo', 'run']),
-  reset: refuse('PROMOTE_UNDER_WAY', undefined, ['promote --undo', 'run', 'reset --force']),
-  'reset --force': "deletes this instance's copy of the source's writes",
+  'auth settle':
+    'marks a held change as resolved, although the undo may discard a fix made during the rehearsal',
+  leave: "removes the learner, so a failover will lack the source's later writes",
+  reset: "deletes this instance's copy of the source's writes",
 };
 
 const FAILING_BACK = {

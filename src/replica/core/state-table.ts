@@ -33,14 +33,13 @@ const promotions = (cell: Cell) =>
 
 const standbyOnly = (cell: Cell) => ({ [STANDBY_ONLY]: cell, [STANDBY_AS_IT_IS]: cell }) as const;
 
-/** An operation needs its learner and its record, and the cluster with virtual members may be the primary. */
-const noDismantling = (code: ErrorCode, ...then: CommandForm[]) =>
+/** The cluster with virtual members may be the primary. `leave` and `reset` are the way out if one is lost. */
+const dismantling = (code: ErrorCode, ...then: CommandForm[]) =>
   ({
     adopt: refuse(code, undefined, ['run', ...then]),
-    leave: refuse(code, undefined, ['run', ...then]),
+    leave: 'removes the learner, which the operation may need to finish',
     'leave --release-standby': refuse(code, undefined, ['run', ...then]),
-    reset: refuse(code, undefined, ['run', ...then, 'reset --force']),
-    'reset --force': 'deletes its record, which may leave a cluster without a leader',
+    reset: 'deletes its record, which may leave a cluster without a leader',
   }) as const;
 
 const NO_REHEARSAL = refuse(
@@ -79,7 +78,6 @@ const ACTIVE: State = {
   leave: 'removes the learner',
   'leave --release-standby': 'leaves two ordinary clusters',
   reset: 'empties the data directory',
-  'reset --force': 'empties the data directory',
 };
 
 const CONNECTING: State = {
@@ -152,8 +150,9 @@ const REHEARSING: State = {
   [STANDBY_AS_IT_IS]: "promotes it with the test's writes",
   switchover: refuse('SWITCHOVER_REFUSED'),
   failback: refuse('FAILBACK_REFUSED'),
-  ...noDismantling('PROMOTE_UNDER_WAY', 'promote --undo'),
-  'reset --force': "deletes this instance's copy of the source's writes",
+  ...dismantling('PROMOTE_UNDER_WAY', 'promote --undo'),
+  leave: "removes the learner, so a failover will lack the source's later writes",
+  reset: "deletes this instance's copy of the source's writes",
 };
 
 const UNDOING: State = {
@@ -173,7 +172,7 @@ const UNDOING: State = {
     [STANDBY_AS_IT_IS],
   ),
   [STANDBY_AS_IT_IS]: 'rolls the undo back, and promotes the standby with its own writes',
-  ...noDismantling('PROMOTE_UNDER_WAY', 'promote --undo'),
+  ...dismantling('PROMOTE_UNDER_WAY', 'promote --undo'),
 };
 
 const SWITCHING: State = {
@@ -190,7 +189,7 @@ const SWITCHING: State = {
   undo: UNDOING.undo,
   release: 'makes the source writable again',
   failback: refuse('SWITCHOVER_UNDER_WAY'),
-  ...noDismantling('SWITCHOVER_UNDER_WAY'),
+  ...dismantling('SWITCHOVER_UNDER_WAY'),
 };
 
 const SWITCHING_FOR_GOOD: State = {
@@ -215,7 +214,7 @@ const FAILING_BACK: State = {
   'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY', undefined, []),
   'promote --confirm-primary': CONFIRMS_WRITABLE,
   release: 'frees an old source that is not seeded yet, unless it can reach the promoted cluster',
-  ...noDismantling('FAILBACK_UNDER_WAY'),
+  ...dismantling('FAILBACK_UNDER_WAY'),
 };
 
 export const STATES: Readonly<Record<StateName, State>> = {
@@ -260,7 +259,7 @@ export const STATES: Readonly<Record<StateName, State>> = {
     'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
     switchover: refuse('SWITCHOVER_UNDER_WAY'),
     failback: refuse('PROMOTE_UNDER_WAY'),
-    ...noDismantling('PROMOTE_UNDER_WAY'),
+    ...dismantling('PROMOTE_UNDER_WAY'),
   },
   'undoing: adopting': UNDOING,
   'undoing: fencing': UNDOING,

@@ -1,6 +1,5 @@
 import { errorText } from '../base/errors/errors.ts';
-import { admitIn, type Row } from '../base/errors/state-table.ts';
-import type { CommandForm } from '../base/model/commands.ts';
+import type { Row } from '../base/errors/state-table.ts';
 import { stageOf } from '../checkpoint/stage.ts';
 import type { Context } from '../config/context.ts';
 import { STATES } from '../mirror/guards/state-table.ts';
@@ -9,17 +8,18 @@ import { readStoredState } from '../replica/records/stored-state.ts';
 import type { DataDir } from '../storage/data-dir/data-dir.ts';
 
 /**
- * Throws if the data directory records an operation that the command would break, in either mode. A
- * damaged record refuses nothing, because these commands are the way out of that.
+ * Warns if the data directory records an operation that the command affects, in either mode. It never
+ * refuses, because an operation whose cluster is lost cannot be finished.
  */
-export async function admitByRecords(
+export async function warnOfUnfinished(
   { config, logger }: Pick<Context, 'config' | 'logger'>,
-  form: CommandForm,
+  form: 'leave' | 'reset' | 'auth settle',
 ): Promise<void> {
   const state = await readState(config.dataDir).catch((error: unknown) => {
     logger.warn({ reason: errorText(error) }, 'could not check for an unfinished operation');
   });
-  if (state) admitIn(state, form);
+  if (!state || typeof state[form] !== 'string' || state[form] === STATES.replicating[form]) return;
+  logger.warn(`${state.reason.replace(/[{}]/g, '')}: \`${form}\` ${state[form]}`);
 }
 
 async function readState(dataDir: DataDir): Promise<Row> {
