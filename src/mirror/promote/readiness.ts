@@ -8,12 +8,12 @@ import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { SOURCE_TIMEOUT_MS } from '../../server/promotion/source-wait.ts';
+import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import type {
   PromotionFacts,
   PromotionRequest,
   PromotionVerdict,
 } from '../../server/promotion/types.ts';
-import { refuseOtherId } from '../rehearsal/evidence.ts';
 import { mayCompact } from '../writer/may-compact.ts';
 import { findLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';

@@ -27,6 +27,7 @@ import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
+import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import { sameClusterError } from '../writer/refuse-source.ts';
 import { localRehearsal } from './local-record.ts';
 import { RehearsalMarker } from './marker.ts';
@@ -154,17 +155,6 @@ export function refusalOf(
       ? `${describeReplacement(found) ?? objection.reason}: if only the test has used it, add --cluster-id=${id} to the undo or the failover`
       : objection.reason;
   return new SyncerError('PROMOTE_UNDER_WAY', text);
-}
-
-/** A failover's --cluster-id must be the standby's, even if it is not needed. */
-export function refuseOtherId(
-  standbyId: bigint,
-  given: string | undefined,
-): SyncerError | undefined {
-  const id = standbyId.toString(16);
-  if (given === undefined || given === id) return undefined;
-  const text = `the standby is cluster ${id}, but --cluster-id is ${given}. Only --standby-only takes the source's ID`;
-  return new SyncerError('CONFIG_INVALID', text);
 }
 
 function compare(stored: Opening, expected: Opening): UndoEvidence['mark'] {

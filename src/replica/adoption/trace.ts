@@ -17,9 +17,10 @@ import type { PromotionToUndo } from '../records/undo-record.ts';
  * a removed ID is a *trace* of the promotion that no client of the standby can erase.
  */
 
-const SEAL_TIMEOUT_MS = 5_000;
+const TRACE_TIMEOUT_MS = 5_000;
 const POLL_MS = 50;
 const SEAL_BASE = 0x5ea1n << 48n;
+const CONFIRMATION_BASE = 0x5ea2n << 48n;
 
 export type Trace = 'listed' | 'removed' | 'unknown';
 
@@ -70,21 +71,25 @@ export function sealOf(rehearsalMs: number): bigint {
   return SEAL_BASE + BigInt(rehearsalMs);
 }
 
+/** The member ID whose trace says that the operator has confirmed this undo, and no seeding has followed. */
+export function confirmationOf(undoMs: number): bigint {
+  return CONFIRMATION_BASE + BigInt(undoMs);
+}
+
 /**
- * Leaves that trace, by adding and removing a learner. Safe to repeat. Rejects after a timeout, as
+ * Leaves a trace, by adding and removing a learner. Safe to repeat. Rejects after a timeout, as
  * when the cluster has no room for another learner.
  *
  * @param peerUrls those of a former virtual member, since the members dial them meanwhile
  */
-export async function sealRehearsal(
+export async function leaveTrace(
   ports: PeerPorts,
   at: Member,
-  rehearsalMs: number,
+  id: bigint,
   peerUrls: readonly string[],
 ): Promise<void> {
-  const id = sealOf(rehearsalMs);
   const learner = { id, name: '', peerUrls, clientUrls: [], isLearner: true };
-  for (const deadline = AbortSignal.timeout(SEAL_TIMEOUT_MS); ; await pause(POLL_MS, deadline)) {
+  for (const deadline = AbortSignal.timeout(TRACE_TIMEOUT_MS); ; await pause(POLL_MS, deadline)) {
     const trace = await traceAt(ports, at, id);
     if (trace === 'removed') return;
     const data =

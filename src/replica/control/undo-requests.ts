@@ -1,6 +1,7 @@
 import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
@@ -77,6 +78,9 @@ export class UndoRequests implements UndoApi {
 
   /** The promotion waits until the undo has ended. */
   failOver(request: PromotionRequest): void {
+    const { promotion } = this.#controller.store.record.undo ?? {};
+    const mismatch = promotion && refuseOtherId(promotion.standby, request.standbyId);
+    if (mismatch !== undefined) throw mismatch;
     const waiting = this.#controller.enqueuePromotion(request);
     const work = request.dryRun
       ? this.#assess(waiting, request)
@@ -92,9 +96,6 @@ export class UndoRequests implements UndoApi {
   async planFailover(standbyId?: string): Promise<Planned> {
     await requireRoomForRecords(this.#context.config.dataDir.path);
     const planned = await this.#requirePlan(true);
-    const id = formatId(planned.promotion.standby);
-    if (standbyId !== undefined && standbyId !== id)
-      throw refused(`the standby is cluster ${id}, not ${standbyId}`, true);
     const blockers = [standbyId === undefined && planned.doubt, ...planned.blockers].filter(
       Boolean,
     );
@@ -176,13 +177,15 @@ export class UndoRequests implements UndoApi {
       throw new SyncerError('STANDBY_REMOVED', 'the standby has been promoted with its own data');
     const { signal } = this.#context;
     const request = { promotion, undoes, isFailover, interrupted: undo?.pending, signal };
-    const [checked, { blocker, doubt }] = await Promise.all([
+    const [checked, { blocker, doubt, failure }] = await Promise.all([
       planUndo(context, request),
       guardUndo(context, undoTargetOf(promotion, undo)),
     ]);
     const protection = this.#controller.direction?.protection;
     const blockers = [
       blocker,
+      // A plan that could not inspect the standby either has the remedy.
+      checked.adoption && failure,
       ...checked.blockers,
       protection?.reserves.blocker,
       isFailover &&

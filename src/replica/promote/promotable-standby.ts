@@ -73,6 +73,10 @@ export class PromotableStandby implements Promotable {
     return this.#session.learner.clusterId;
   }
 
+  get standbyId(): bigint {
+    return this.#session.cluster.clusterId;
+  }
+
   get members(): readonly string[] {
     return this.#session.cluster.real.flatMap(({ peerUrls }) => peerUrls);
   }

@@ -11,7 +11,9 @@ import type { DirectWrite } from '../session/direct-writes.ts';
  * rather than through the standby with --forward-writes.
  */
 export interface Promotable {
+  /** The source's. */
   readonly clusterId: bigint;
+  readonly standbyId: bigint;
   /** The peer URLs of the standby's etcd members. */
   readonly members: readonly string[];
   readonly clientUrls: readonly string[];

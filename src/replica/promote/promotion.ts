@@ -5,6 +5,7 @@ import { pause, withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../server/promotion/source-wait.ts';
+import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import type {
   PromotionIssue,
   PromotionRequest,
@@ -198,6 +199,8 @@ export class ReplicaPromotion implements Promotion {
       let removalTimeoutMs = REMOVAL_TIMEOUT_MS;
       const isResumed = standby.hasEndedReplication;
       if (!isResumed) {
+        const mismatch = refuseOtherId(standby.standbyId, this.request.standbyId);
+        if (mismatch !== undefined) throw this.#recordBlocker(mismatch);
         if (this.request.dryRun) await this.#options.requireRoom?.();
         else await standby.prepareFailback();
         await (this.request.rehearsal ? this.#drainForRehearsal(signal) : this.#drain(signal));

@@ -12,7 +12,7 @@ import { findLastSeen, type KeyReader } from '../../etcd/client/last-seen.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
-import { sealRehearsal } from '../adoption/trace.ts';
+import { leaveTrace, sealOf } from '../adoption/trace.ts';
 import { EXTENDED_TTL_SECONDS, removeExtensions } from '../core/extend-leases.ts';
 import { clearNoSpace, putAsRoot, txnAsRoot } from '../core/skip-revisions.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
@@ -149,7 +149,12 @@ export class OwnData {
 
   async #seal({ startedMs, virtualUrls }: RehearsalKey): Promise<boolean> {
     try {
-      await sealRehearsal(this.#survey.ports, this.#member, startedMs, virtualUrls.slice(0, 1));
+      await leaveTrace(
+        this.#survey.ports,
+        this.#member,
+        sealOf(startedMs),
+        virtualUrls.slice(0, 1),
+      );
       return true;
     } catch (error) {
       this.#context.logger.warn({ reason: errorText(error) }, 'could not seal the rehearsal');

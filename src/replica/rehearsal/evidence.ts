@@ -17,7 +17,7 @@ import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
 import { formatId, type PeerHttp } from '../../transport/peer-http.ts';
-import { askMajority, sealOf, type Trace, traceAt } from '../adoption/trace.ts';
+import { askMajority, confirmationOf, sealOf, type Trace, traceAt } from '../adoption/trace.ts';
 import { hasPublished } from '../cluster/attributes.ts';
 import { isOwn } from '../cluster/own-members.ts';
 import { isOwnLearner, isVirtual } from '../cluster/standby-cluster.ts';
@@ -99,10 +99,11 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
     return list.some(isVirtual) ? 'another' : undefined;
   };
   const removedId = promotion.removedId ?? (await findRemovedId(config.dataDir, ending));
-  const [heldBy, leader, seal] = await Promise.all([
+  const [heldBy, leader, seal, confirmation] = await Promise.all([
     askMajority(members, holderAt),
     traceOf(removedId),
     traceOf(ending.kind === 'rehearsal' ? sealOf(ending.startedMs) : undefined),
+    traceOf(pending && confirmationOf(pending.startedMs)),
   ]);
   const clientPorts = { members, http, peerTls };
   // A cluster with virtual members may have no leader to read from.
@@ -122,12 +123,13 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
   // From here on, the undo may have erased the trace itself.
   const mayHaveSeeded =
     heldBy === 'this-undo' && (pending?.step === 'seeding' || pending?.step === 'rolling-back');
+  const isLossExplained = mayHaveSeeded || isRebuilt || confirmation === 'removed';
   return {
     kind: 'undo',
     undoes: ending.kind,
     mark:
       seal === 'listed' || seal === 'removed' ? 'other-promotion' : markOf(current?.mark, target),
-    ...(leader === 'unknown' && !(mayHaveSeeded || isRebuilt) && { trace: 'erased' }),
+    ...(leader === 'unknown' && !isLossExplained && { trace: 'erased' }),
     ...(leader === 'removed' && !isInDoubt && { trace: 'present' }),
     // Restored disks bring back former virtual members, which the plan reports.
     heldBy: isRebuilt ? undefined : heldBy,
@@ -140,7 +142,7 @@ export async function readUndoEvidence(context: Context, target: UndoTarget): Pr
 export async function guardUndo(
   context: Context,
   target: UndoTarget,
-): Promise<{ readonly blocker?: string; readonly doubt?: string }> {
+): Promise<{ readonly blocker?: string; readonly doubt?: string; readonly failure?: string }> {
   try {
     // The undo of a real promotion always needs --cluster-id.
     const objection = findObjection(
@@ -152,7 +154,7 @@ export async function guardUndo(
     return objection.kind === 'unproven' ? { doubt: text } : { blocker: text };
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
-    return { blocker: `the standby cannot be identified: ${error.message}` };
+    return { failure: `the standby cannot be identified: ${error.message}` };
   }
 }
 
@@ -176,7 +178,7 @@ export function describeObjection(
 ): string {
   if (kind === 'primary') return reason;
   if (kind === 'outdated') return `${reason}. ${OUTDATED_ACTION}`;
-  return `${reason}. If no client depends on it, discard its data with \`etcd-syncer promote --undo --cluster-id=${formatId(standby)}\`, or give that option to a failover`;
+  return `${reason}. If no client depends on it, discard its data with \`etcd-syncer promote --undo --cluster-id=${formatId(standby)}\`, or fail over with \`etcd-syncer promote --accept-loss --cluster-id=${formatId(standby)}\``;
 }
 
 async function listStandbyAt(http: PeerHttp, url: string, standby: bigint): Promise<ClusterView> {

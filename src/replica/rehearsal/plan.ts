@@ -261,7 +261,7 @@ async function listStandby(
   const { clusterId, members } = required(view, "the standby's member list");
   const problem = [
     clusterId !== standby &&
-      `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}`,
+      `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. If a test has restored a backup there, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}`,
     members.some(isVirtual) &&
       'it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, restart this one with an empty --data-dir or, if the source is lost, fail over with --standby-only',
   ].find(Boolean);

@@ -1,5 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
@@ -12,6 +13,7 @@ import { saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
+import { confirmationOf, leaveTrace } from '../adoption/trace.ts';
 import type { Ending } from '../core/ending.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { UndoStep } from '../core/undo.ts';
@@ -288,6 +290,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
         signal,
         until => removeExtras(ports, members, pending, this.#context.logger, until),
       );
+    if (!this.#wasHeld) await this.#traceConfirmation(ports, members);
     await this.#cluster.addVirtualMembers(signal);
     await this.#cluster.adopter.proposeNames(members);
     const options = { members, http, peerTls };
@@ -299,6 +302,18 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     await this.#cluster.logIn(logIn, signal);
     if (this.undoes === 'promotion')
       this.#epoch = await nextStandbyEpoch(this.#context, options, this.#roles);
+  }
+
+  /** Once it is fenced, an erased standby would look like one that another instance has seeded. */
+  async #traceConfirmation(ports: PeerPorts, [member]: readonly Member[]): Promise<void> {
+    const { isConfirmed, pending } = this.#options;
+    if (!isConfirmed || this.undoes !== 'rehearsal') return;
+    const { peerUrls } = required(pending.virtual[0], 'a virtual member');
+    const id = confirmationOf(pending.startedMs);
+    await leaveTrace(ports, required(member, 'a member'), id, peerUrls).catch((cause: unknown) => {
+      const text = 'the standby did not record the confirmation: repeat the command';
+      throw new SyncerError('STANDBY_UNREACHABLE', text, {}, { cause });
+    });
   }
 
   async #fence(signal: AbortSignal): Promise<void> {

@@ -23,6 +23,7 @@ const streams = (open = {}) => ({ keepalives: 0, watches: 0, isPartial: false, .
  * requests, then goes silent.
  */
 class CaughtUpStandby implements Promotable {
+  standbyId = 0xb2n;
   ending = undefined;
   followsRehearsal = false;
   prepareRehearsal = async () => [];
@@ -116,8 +117,13 @@ class CaughtUpStandby implements Promotable {
   }
 }
 
-async function promote(standby: Promotable, acceptLoss = false, dryRun = false) {
-  const request = { dryRun, acceptLoss } as PromotionRequest;
+async function promote(
+  standby: Promotable,
+  acceptLoss = false,
+  dryRun = false,
+  standbyId?: string,
+) {
+  const request = { dryRun, acceptLoss, standbyId } as PromotionRequest;
   const promotion = new ReplicaPromotion({ request, standby, logger: pino({ enabled: false }) });
   await promotion.run(new AbortController().signal);
   return promotion.status;
@@ -127,6 +133,14 @@ test('nothing is lost if the source answers until the end', async () => {
   const standby = new CaughtUpStandby(3);
   expect(await promote(standby)).toMatchObject({ step: 'done', complete: true });
   expect(standby.done).toContain('end');
+});
+
+test.each([false, true])("--cluster-id must be the standby's (dry run: %s)", async dryRun => {
+  const standby = new CaughtUpStandby(3);
+  const status = await promote(standby, true, dryRun, 'a1');
+  expect(status).toMatchObject({ step: 'refused', error: { code: 'CONFIG_INVALID' } });
+  expect(standby.done).toEqual(['release']);
+  expect(await promote(standby, true, dryRun, 'b2')).toMatchObject({ step: 'done' });
 });
 
 test('a promotion whose session is stopped has no internal error', async () => {

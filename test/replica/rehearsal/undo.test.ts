@@ -51,6 +51,6 @@ test.for([true, false])('a rollback keeps the copy only after a shrink (%s)', as
 });
 
 test('the guard says why it has no address of the standby', async () => {
-  const { blocker } = await guardUndo(context, undoTargetOf(promotion, undo));
-  expect(blocker).toContain('cluster ab was not found at --dest-endpoints');
+  const { failure } = await guardUndo(context, undoTargetOf(promotion, undo));
+  expect(failure).toContain('cluster ab was not found at --dest-endpoints');
 });

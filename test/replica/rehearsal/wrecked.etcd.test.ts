@@ -11,6 +11,7 @@ import { Ballast, MIN_BALLAST_BYTES } from '../../../src/storage/data-dir/ballas
 import { binariesFor } from '../../kit/binaries.ts';
 import { longTest } from '../../kit/long.ts';
 import { freePort } from '../../kit/ports.ts';
+import { Program } from '../../kit/program.ts';
 import { ReplicaPair, type ReplicaPairOptions } from '../../kit/replica-pair.ts';
 import { SmallDisk } from '../../kit/small-disk.ts';
 import { until } from '../../kit/until.ts';
@@ -209,6 +210,43 @@ longTest('a standby that was erased is rebuilt once the operator confirms its ID
   const { destination } = await pair.syncer.status();
   await succeed(pair, 'promote', '--accept-loss', `--cluster-id=${destination.cluster_id}`);
   await expectPromoted(pair);
+});
+
+longTest('the confirmed undo of an erased standby resumes after a crash', async () => {
+  await using pair = await replicating({ isAdopted: true });
+  const { syncer } = pair;
+  await rehearse(pair);
+  for (const member of pair.members) {
+    await pair.loseDisk(member);
+    member.start();
+  }
+  await receive(pair, 'last');
+  await expectBlocked(pair, '--cluster-id=', '--accept-loss');
+  const id = (await syncer.status()).destination.cluster_id;
+  const undoing = command(pair, 'promote', '--undo', '--yes', `--cluster-id=${id}`);
+  await syncer.untilLogged('"step":"fencing"');
+  await syncer.kill();
+  expect(syncer.output).not.toContain('"step":"seeding"');
+  syncer.start();
+  await syncer.untilLogged('the promotion is undone');
+  await pair.untilEqual();
+  await undoing;
+});
+
+longTest('`leave` and `reset` end a rehearsal whose standby is lost for good', async () => {
+  await using pair = await replicating();
+  await rehearse(pair);
+  await pair.members[0]?.stop('SIGKILL');
+  await pair.syncer.kill();
+  for (const args of [
+    ['leave', `--source-endpoints=${pair.source.endpoints}`],
+    ['reset', '--yes'],
+  ]) {
+    await using program = new Program([...args, `--data-dir=${pair.syncer.dataDir}`]);
+    expect(await program.exited(), program.stderr).toBe(0);
+    expect(program.stdout + program.stderr).toContain('a rehearsal is in progress');
+  }
+  expect((await pair.source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(1);
 });
 
 longTest('a full disk prevents neither an undo nor a failover', { tags: ['tmpfs'] }, async () => {
