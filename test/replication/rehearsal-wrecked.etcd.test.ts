@@ -250,6 +250,16 @@ describe('after the test has wrecked the standby', { retry: 0 }, () => {
     expect(await command(args)).toContain('were deleted');
   });
 
+  longTest('--standby-only ignores an overwritten leader key', async () => {
+    await using mirror = await startPair(['--ha', '--ha-lease-ttl=60s'], 1, SMALL);
+    await rehearse(mirror);
+    await mirror.syncer.kill();
+    await overwriteAll(mirror.standby);
+    await fillQuota(mirror.standby, 'load/');
+    await mirror.command([...FAIL_OVER, '--standby-only', '--accept-incomplete']);
+    await run(mirror.standby, 'put new 1');
+  });
+
   longTest('an old data directory cannot discard what --standby-only has promoted', async () => {
     await using mirror = await startPair();
     const { standby, syncer, command } = mirror;

@@ -1,3 +1,4 @@
+import { toSyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import { pause } from '../../../base/util/pause.ts';
@@ -5,7 +6,7 @@ import { FAILBACK_WRITER } from '../../../checkpoint/stage.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseTimes, revokeLease } from '../../../etcd/client/leases.ts';
 import { answersRollCalls, ROLL_CALL_MS, startRollCall } from '../../guards/roll-call.ts';
-import { leaderKey, readLeader } from '../../ha/leader-key.ts';
+import { type Leader, leaderKey, readLeader } from '../../ha/leader-key.ts';
 import { UNDO_WRITER } from '../../rehearsal/take-back.ts';
 import { REFRESH_MS } from '../../writer/batch-sender.ts';
 import { readRecord, type StoredRecord } from './record.ts';
@@ -20,6 +21,19 @@ interface Search {
   readonly prefix: ByteString;
   readonly logger: Logger;
   readonly signal: AbortSignal;
+}
+
+/** A rehearsal's test may have overwritten the key. */
+export async function readValidLeader(
+  client: EtcdClient,
+  key: ByteString,
+): Promise<Leader | undefined> {
+  try {
+    return await readLeader(client, key);
+  } catch (error) {
+    if (toSyncerError(error).code === 'DEST_CHECKPOINT_FORMAT') return undefined;
+    throw error;
+  }
 }
 
 /**
@@ -40,7 +54,7 @@ export async function findInstance(
     const text = `waiting up to ${waitMs / 1_000} s: an older etcd-syncer may be serving this standby, and writes only once a minute while it is idle`;
     logger.warn(text);
   }
-  const findLeader = () => readLeader(client, leaderKey(prefix, clusterId));
+  const findLeader = () => readValidLeader(client, leaderKey(prefix, clusterId));
   const first = await findLeader();
   const leaderTtl = first === undefined ? 0 : (await leaseTimes(client, first.leaseId)).granted;
   const leaderExpiryMs = leaderTtl * 1_000 + MARGIN_MS;

@@ -24,6 +24,7 @@ import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
 import { leaderKey } from '../../ha/leader-key.ts';
 import { RehearsalMarker } from '../../rehearsal/marker.ts';
+import { StandbyKeys } from '../../rehearsal/standby-keys.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
 import { announcePrimary } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
@@ -180,10 +181,15 @@ export class StandbyOnlyPromotion {
     this.#enter('ending replication');
     if (!this.#hasEndedReplication) await this.#endReplication(client, signal);
     const key = leaderKey(this.#prefix, this.#record.clusterId);
+    const keys = new StandbyKeys(
+      client,
+      this.#context.config.checkpointPrefix,
+      this.#record.clusterId,
+    );
     while (!this.#isOpen) {
       await using lock = await this.#retry(
         'lock the promotion',
-        () => tryLock(this.#context, client, key),
+        () => keys.clearMalformedLeader().then(() => tryLock(this.#context, client, key)),
         signal,
       );
       if (lock === undefined) await pause(LOCK_POLL_MS, signal);

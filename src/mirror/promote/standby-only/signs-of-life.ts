@@ -7,8 +7,9 @@ import { leaseTimes } from '../../../etcd/client/leases.ts';
 import { openSocket } from '../../../server/admin-client.ts';
 import { requireSameClusters } from '../../../server/same-clusters.ts';
 import { ROLL_CALL_MS } from '../../guards/roll-call.ts';
-import { leaderKey, readLeader } from '../../ha/leader-key.ts';
+import { leaderKey } from '../../ha/leader-key.ts';
 import { markerId } from '../../rehearsal/marker.ts';
+import { readValidLeader } from './find-instance.ts';
 import type { StoredRecord } from './record.ts';
 
 const POLL_MS = 200;
@@ -26,7 +27,10 @@ export async function findSignOfLife(
   const { dataDir, checkpointPrefix } = context.config;
   if (await isServedLocally(context, client, clusterId, signal))
     return `the instance in ${dataDir}`;
-  const leader = await readLeader(client, leaderKey(utf8ToByteString(checkpointPrefix), clusterId));
+  const leader = await readValidLeader(
+    client,
+    leaderKey(utf8ToByteString(checkpointPrefix), clusterId),
+  );
   if (leader !== undefined) {
     const { granted } = await leaseTimes(client, leader.leaseId);
     if (await isRenewed(client, leader.leaseId, granted * 1_000, signal))
