@@ -169,9 +169,12 @@ function lossWarnings(facts: PromotionFacts, { acceptLoss }: PromotionRequest): 
     const text = `the source's history has diverged (${facts.diverged}): the destination has the earlier history up to source revision ${facts.revision}, and none of the writes since`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });
   } else if (!isSourceAnswering) {
+    // A process that only finds the promotion's record has not looked the time up.
+    const unknown =
+      endedAt === undefined ? '; it is not known when replication was last caught up' : '';
     const since =
       msSinceCaughtUp === undefined
-        ? '; it is not known when replication was last caught up'
+        ? unknown
         : `; replication was last known to be caught up ${Math.round(msSinceCaughtUp / 1_000)} s ago`;
     found.push({ text: `any writes that the source acknowledged but never sent are lost${since}` });
   }

@@ -40,6 +40,11 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     });
   });
 
+  test("a restart does not forget the age of a rehearsal's data", () => {
+    const overview = overviewIn('rehearsing', () => ({ replicated_at: undefined }));
+    expect(overview?.standby_data.text).toBe("As of the rehearsal's start");
+  });
+
   test('a blocker during a rehearsal makes the verdict bad', () => {
     const { status, now } = recorded(mode, 'rehearsing', () => ({
       failover: { answer: 'no', reason: 'the standby has a learner' },
@@ -220,6 +225,20 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     expect(formatStatus(statusIn('source-down'), {}, true)).toMatch(/^lag +unknown$/m);
     expect(formatStatus(statusIn('source-down'))).toMatch(/^ {2}\? lag /m);
   });
+});
+
+test.each([
+  [10, true],
+  [11, false],
+])('a restarted mirror with %d entries dates a failover at entry 10: %s', (committed, isDated) => {
+  const caught_up_at = '2020-01-01T00:00:00Z';
+  const found = { source_answers: false, promoted_before: true, complete: false, confirmed: 10 };
+  const { status } = recorded('mirror', 'promoted', ({ promotion }) => ({
+    promotion: { ...promotion!, ...found, committed },
+    replicated_at: undefined,
+    caught_up_at,
+  }));
+  expect(status.overview?.standby_data.detail.includes(caught_up_at)).toBe(isDated);
 });
 
 test("an outdated instance shows the guard's refusal", () => {

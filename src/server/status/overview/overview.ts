@@ -172,11 +172,12 @@ function describeData(
     situation === 'rehearsing' &&
     "Updates are paused. It also has the rehearsal's own writes, which will be discarded.";
   if (as_of === undefined) {
+    if (paused) return { state: 'warning', text: "As of the rehearsal's start", detail: paused };
     const { caught_up_at } = status;
     const reason = 'It has not been seen to catch up since this process started.';
     const before =
       caught_up_at && `etcd-syncer last had all of the source's writes at ${caught_up_at}.`;
-    return unknown(sentences(paused || reason, !paused && before));
+    return unknown(sentences(reason, before));
   }
   const answer = { as_of, state: 'warning', text: `As of ${as_of}` } as const;
   const lost = hasLostSource(status) && 'Nothing is arriving from the source.';
@@ -201,13 +202,17 @@ function describeData(
 }
 
 /** Says what a promoted cluster has of the old primary's data. */
-function describeInherited({ promotion, replicated_at, caught_up_at }: Status): string {
+function describeInherited({ mode, promotion, replicated_at, caught_up_at }: Status): string {
   const outcome = outcomeOf(promotion);
   const promoted = outcome.kind === 'promotion' ? outcome : undefined;
   if (promoted?.isLossless)
     return "Replication has ended. The new primary has all of the old one's writes until the promotion.";
   // A failover without the source applies what earlier processes, or a rehearsal, had received.
-  const hasAppliedAll = promotion?.source_answers === false && !promotion.promoted_before;
+  // If another process ran it, a mirror's positions show whether it had all that this one has.
+  const hasAppliedAll =
+    promotion?.source_answers === false &&
+    (!promotion.promoted_before ||
+      (mode !== 'replica' && promotion.committed <= promotion.confirmed));
   // Until it is removed, the learner may catch up with a source that has returned.
   const isEarlier = Date.parse(caught_up_at ?? '') <= Date.parse(promoted?.promotedAt ?? '');
   const until = hasAppliedAll && isEarlier ? caught_up_at : replicated_at;
