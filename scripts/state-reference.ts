@@ -1,5 +1,6 @@
 import { alternativesTo, type Row, type StepRows } from '../src/base/errors/state-table.ts';
 import { COMMAND_FORMS, type CommandForm } from '../src/base/model/commands.ts';
+import { required } from '../src/base/util/required.ts';
 import * as mirror from '../src/mirror/guards/state-table.ts';
 import * as replica from '../src/replica/core/state-table.ts';
 
@@ -17,7 +18,7 @@ export const ALL_FORMS: readonly CommandForm[] = Object.values(COMMAND_FORMS).fl
 
 const INTRO = `Generated from the tables by which the program admits commands, \`src/mirror/guards/state-table.ts\` and \`src/replica/core/state-table.ts\`.
 
-A command that the state allows still checks the clusters, and the role or condition of the instance that receives it can refuse it too. \`run\`, \`adopt\`, \`bootstrap\`, \`reset\` and \`leave --release-standby\` need a stopped service. \`release\`, \`undo\` and \`promote --confirm-primary\` need no service, and find the state at the clusters themselves. A command that a mode's states do not list belongs to the other mode. \`bootstrap --snapshot\` is admitted like \`bootstrap --from-source\`.
+A command that the state allows still checks the clusters, and the role or condition of the instance that receives it can refuse it too. \`run\`, \`adopt\`, \`bootstrap\`, \`reset\` and \`leave --release-standby\` need a stopped service. \`release\`, \`undo\` and \`promote --confirm-primary\` need no service, and find the state at the clusters themselves. A command that a mode's first state does not list belongs to the other mode. \`bootstrap --snapshot\` is admitted like \`bootstrap --from-source\`.
 `;
 
 const STEPS_INTRO =
@@ -26,9 +27,7 @@ const STEPS_INTRO =
 export function stateReference(): string {
   const tables = Object.entries(STATE_TABLES).flatMap(([title, rows]) => [
     `## ${title}\n`,
-    ...groupNames(Object.entries(rows).map(([name, row]) => [name, describeRow(row)])).map(
-      ([names, text]) => `### ${names}\n\n${text}`,
-    ),
+    ...describeRows(rows).map(([names, text]) => `### ${names}\n\n${text}`),
   ]);
   const others = Object.entries(COMMAND_FORMS).flatMap(([name, text]): Named[] =>
     typeof text === 'string' ? [[name, text]] : [],
@@ -55,8 +54,25 @@ function stepTable(mode: string, steps: StepRows<string, string>): string {
 
 type Named = readonly [name: string, text: string];
 
-function describeRow(row: Row): string {
-  const cells = ALL_FORMS.flatMap((form): Named[] => {
+/** A mode's first state is shown in full, and each other one as its differences from that. */
+function describeRows(rows: Readonly<Record<string, Row>>): Named[] {
+  const entries = Object.entries(rows);
+  const [baseName, base] = required(entries[0], 'a first row');
+  const usual = new Map(rows === mirror.STATES || rows === replica.STATES ? cellsOf(base) : []);
+  const describe = (row: Row): string => {
+    const all = cellsOf(row);
+    const shown = all.filter(([form, text]) => row === base || usual.get(form) !== text);
+    const rest =
+      shown.length < all.length
+        ? ` Commands that are not listed act as in [\`${baseName}\`](#${baseName}).`
+        : '';
+    return `Here, ${row.reason}.${rest}\n\n${tableOf(shown)}`.replace(/[{}]/g, '');
+  };
+  return groupNames(entries.map(([name, row]) => [name, describe(row)]));
+}
+
+function cellsOf(row: Row): Named[] {
+  return ALL_FORMS.flatMap((form): Named[] => {
     const cell = row[form];
     if (typeof cell !== 'object') return cell === undefined ? [] : [[form, cell]];
     const instead = alternativesTo(cell, row).map(each => `\`${each}\``);
@@ -65,7 +81,6 @@ function describeRow(row: Row): string {
       [form, `refused with \`${cell.code}\`${cell.reason ? `: ${cell.reason}` : ''}${advice}`],
     ];
   });
-  return `Here, ${row.reason}.\n\n${tableOf(cells)}`.replace(/[{}]/g, '');
 }
 
 function tableOf(cells: readonly Named[], heading = 'Command | What happens'): string {
