@@ -90,7 +90,10 @@ function refusalHeadline({ error }: PromotionStatus, url: string | undefined): s
   if (url === undefined)
     return 'Not promoted. Replication is not running: start the service again.';
   // A rehearsal or a fault at the standby holds up replication too.
-  const isHeldUp = error?.code === 'PROMOTE_UNDER_WAY' || error?.code.startsWith('DEST_');
+  const isHeldUp =
+    error?.code === 'PROMOTE_UNDER_WAY' ||
+    error?.code === 'PROMOTE_INCONSISTENT' ||
+    error?.code.startsWith('DEST_');
   return isHeldUp ? 'Not promoted.' : 'Not promoted; replication continues.';
 }
 
