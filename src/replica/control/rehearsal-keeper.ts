@@ -2,6 +2,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
+import { advertiseUrls } from '../../config/own-urls.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import { needsOwner, type ProcessEvent, type State } from '../core/role.ts';
@@ -181,7 +182,9 @@ export class RehearsalKeeper {
     await changeUndo(async record => {
       const fields = change(record);
       if (fields && !(await isMarkedPromoted(dataDir))) await markStandbyPromoted(dataDir);
-      return fields && changed(record, { ...fields, owner });
+      const former = (record?.promotion && record.learnerUrls) ?? [];
+      const learnerUrls = [...new Set([...former, ...advertiseUrls(store.current.config)])];
+      return fields && changed(record, { ...fields, owner, learnerUrls });
     });
   }
 }

@@ -87,11 +87,12 @@ async function removeOtherLearners(
   const identity = await config.dataDir.identity.read();
   const reported = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
   const formerUrls = listed.members.find(({ id }) => id === formerId)?.peerUrls ?? [];
+  const { last, undo } = (await switchoverFile(config.dataDir).read()) ?? {};
   // The instance that reversed the direction may not have been seen in the new one yet.
-  const plannedUrls = (await switchoverFile(config.dataDir).read())?.last?.standby.learner.peerUrls;
+  const plannedUrls = last?.standby.learner.peerUrls ?? [];
   const { remove } = planLearner({
     record: undefined,
-    otherUrls: [...reported, ...formerUrls, ...(plannedUrls ?? [])],
+    otherUrls: [...reported, ...formerUrls, ...plannedUrls, ...(undo?.learnerUrls ?? [])],
     members: listed.members,
     instanceId: '',
     peerUrls,

@@ -73,6 +73,8 @@ export const UNDO_RECORD = z.object({
   undone: NATURAL,
   /** The instance that runs the learner during a rehearsal, and any undo. */
   owner: z.object({ name: z.string(), url: z.string() }),
+  /** The peer URLs of every owner's learner, so that a new data directory can replace it too. */
+  learnerUrls: z.array(z.string()).readonly().optional(),
   /** The last rehearsal. `startedMs` is also in the leader's record, and identifies it. */
   rehearsal: z
     .object({ startedMs: NATURAL, seconds: z.number().optional(), endedMs: NATURAL.optional() })

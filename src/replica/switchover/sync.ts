@@ -257,6 +257,11 @@ export class SwitchoverSync {
   }
 
   async #receive(message: SyncMessage): Promise<void> {
+    // A rehearsing standby has no virtual members at which a new data directory could find the sender.
+    const hasStarted = this.#timer !== undefined;
+    const isOther = message.url !== instanceUrl(this.#context.config);
+    if (hasStarted && isOther && message.record?.undo?.promotion)
+      await this.#instances.update([message.url], false);
     this.#others.find(({ url }) => url === message.url)?.heard(message);
     if (message.record === undefined) return;
     await this.#host.onRecord(message.record, message.leaderRecord);

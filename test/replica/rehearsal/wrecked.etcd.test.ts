@@ -2,7 +2,7 @@
 // @module-tag data-safety
 
 import { once } from 'node:events';
-import { appendFileSync, cpSync, readFileSync } from 'node:fs';
+import { appendFileSync, cpSync, readFileSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
@@ -365,3 +365,23 @@ longTest('another instance takes over and receives after the standby was restore
   await promote(active, '--accept-loss', `--cluster-id=${destination.cluster_id}`);
   await expectPromoted(pair);
 });
+
+longTest(
+  'an instance that returns without its data follows the owner, and can replace it',
+  async () => {
+    await using ha = await HaInstances.create({ programs, size: 1 });
+    const { pair } = ha;
+    const { active: emptied, passive: owner } = await ha.settle();
+    expect((await ha.run(emptied, ['promote', '--rehearsal', '--yes'])).code).toBe(0);
+    await emptied.kill();
+    rmSync(emptied.dataDir, { recursive: true });
+    await receive(pair, 'first', owner);
+    ha.start(emptied);
+    const list = join(emptied.dataDir, 'instances.json');
+    await until(async () => readFileSync(list, 'utf8').includes(owner.httpAddress), 'the owner');
+    await receive(pair, 'second', emptied);
+    expect(emptied.output).not.toContain('taking over from');
+    await owner.kill();
+    await receive(pair, 'last', emptied);
+  },
+);
