@@ -11,14 +11,14 @@ import { toLong } from '../../src/etcd/client/int64.ts';
 import { useFakeClock } from '../kit/clock.ts';
 
 /** Keeps leases 1 and 2, of 2 s, for ten seconds. Lease 2 has ended at the source. */
-async function keep(options: Partial<InheritedLeasesOptions>, isAnswering = true) {
+async function keep(options: Partial<InheritedLeasesOptions>, isAnswering = true, ttl = 2) {
   useFakeClock();
   const [renewed, revoked]: [bigint[], bigint[]] = [[], []];
   const keepAlive = async () => {
     const stream = new EventEmitter();
     const write = (id: bigint): void => {
       renewed.push(id);
-      if (isAnswering) queueMicrotask(() => stream.emit('data', { ID: toLong(id), TTL: 2 }));
+      if (isAnswering) queueMicrotask(() => stream.emit('data', { ID: toLong(id), TTL: ttl }));
     };
     return Object.assign(stream, { write, cancel: vi.fn() });
   };
@@ -35,11 +35,11 @@ async function keep(options: Partial<InheritedLeasesOptions>, isAnswering = true
   const stop = new AbortController();
   const running = leases.run(stop.signal);
   await vi.advanceTimersByTimeAsync(10_000);
-  const { problem } = leases.status ?? {};
+  const { problem, lost } = leases.status ?? {};
   stop.abort();
   await running;
   const kept = [1n, 2n].filter(id => renewed.filter(each => each === id).length >= 10);
-  return { kept, revoked, problem };
+  return { kept, revoked, problem, lost };
 }
 
 const fail = () => Promise.reject(new Error('no route'));
@@ -55,6 +55,10 @@ test.for<[string, Partial<InheritedLeasesOptions>, object]>([
   ['an unreadable source', { findEnded: fail }, { kept: [1n, 2n], revoked: [], problem }],
 ])('renews and revokes only what %s allows', async ([, options, expected]) => {
   expect(await keep(options)).toEqual(expected);
+});
+
+test('counts the leases that have ended only at the standby', async () => {
+  expect((await keep({ findEnded: async () => [] }, true, 0)).lost).toBe(2);
 });
 
 test('reports keepalives that are not answered', async () => {

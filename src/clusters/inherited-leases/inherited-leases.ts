@@ -40,6 +40,8 @@ export interface InheritedLeasesOptions {
 export interface InheritedLeasesStatus {
   /** How many are being kept alive. */
   readonly kept: number;
+  /** How many have expired or been revoked at the standby first, if any. */
+  readonly lost?: number | undefined;
   /** Why they may not follow the source. */
   readonly problem?: string | undefined;
 }
@@ -52,6 +54,8 @@ export class InheritedLeases {
   readonly #options: InheritedLeasesOptions;
   readonly #problems = new Map<string, string>();
   #alive: Set<bigint> | undefined;
+  /** The size that `#alive` would have if only the source ended leases. */
+  #expected = 0;
   /** Ended at the source, but not yet revoked at the standby. */
   readonly #ended: bigint[] = [];
   #proof: RehearsalProof = 'unproven';
@@ -66,7 +70,8 @@ export class InheritedLeases {
   get status(): InheritedLeasesStatus | undefined {
     const [problem] = this.#isNeeded ? this.#problems.values() : [];
     if (this.#alive === undefined && problem === undefined) return undefined;
-    return { kept: this.#alive?.size ?? 0, problem };
+    const kept = this.#alive?.size ?? 0;
+    return { kept, lost: this.#expected - kept || undefined, problem };
   }
 
   /** Runs until the signal is aborted. Never rejects, so that no failure stops the receiving. */
@@ -104,8 +109,11 @@ export class InheritedLeases {
 
   async #followSource(): Promise<void> {
     if (!(this.#isNeeded && this.#alive?.size)) return;
-    for (const id of await this.#options.findEnded(this.#alive))
-      if (this.#alive.delete(id)) this.#ended.push(id);
+    for (const id of await this.#options.findEnded(this.#alive)) {
+      if (!this.#alive.delete(id)) continue;
+      this.#ended.push(id);
+      this.#expected -= 1;
+    }
   }
 
   async #maintainStandby(signal: AbortSignal): Promise<void> {
@@ -113,7 +121,10 @@ export class InheritedLeases {
     const client = await this.#connect(signal);
     try {
       const found = this.#alive === undefined && (await this.#options.list(client));
-      if (found) this.#alive = new Set(found);
+      if (found) {
+        this.#alive = new Set(found);
+        this.#expected = this.#alive.size;
+      }
       try {
         this.#proof = await this.#options.prove(client);
       } finally {

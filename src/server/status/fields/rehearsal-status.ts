@@ -70,9 +70,12 @@ export function describeRehearsal(rehearsal: RehearsalStatus): string {
     seconds === undefined
       ? 'interrupted before the standby was ready for clients'
       : `making the standby writable took ${formatSeconds(seconds)}`;
-  const kept = rehearsal.leases?.kept;
+  const { kept, lost } = rehearsal.leases ?? {};
   const leases = kept ? `; keeping ${formatCountOf(kept, 'lease')} of the source alive` : '';
-  return `${ended_at === undefined ? 'in progress since' : 'last at'} ${started_at}; ${result}${leases}`;
+  const loss = lost
+    ? `; the standby has lost ${formatCountOf(lost, 'lease')} of the source until the undo`
+    : '';
+  return `${ended_at === undefined ? 'in progress since' : 'last at'} ${started_at}; ${result}${leases}${loss}`;
 }
 
 /** Says what a real failover would have of the source's writes during a rehearsal. */
