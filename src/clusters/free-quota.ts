@@ -4,8 +4,8 @@ import { toNumber } from '../etcd/client/int64.ts';
 import { Maintenance } from '../etcd/client/maintenance.ts';
 import type { TestKeys } from './test-keys.ts';
 
-/** The share of its size that may remain. A file can exceed the quota, and a promotion may rewrite every key. */
-const MAX_REMAINING = 0.25;
+/** Above this share of the quota, writing every key again might not fit. */
+export const TIGHT = 0.5;
 const FILLED = "the rehearsal's test has filled the standby's quota";
 
 export const WOULD_FREE_QUOTA = `${FILLED}: the promotion compacts its history and, if that frees too little, deletes the keys that were created during the rehearsal`;
@@ -21,20 +21,53 @@ export async function freeQuota(
   clients: readonly [EtcdClient, ...EtcdClient[]],
   testKeys: TestKeys | undefined,
 ): Promise<string> {
-  const fullBytes = toNumber((await clients[0].status()).dbSize);
-  const needsMore =
-    (await reclaimSpace(clients)) > MAX_REMAINING * fullBytes && testKeys !== undefined;
-  if (needsMore) {
-    // Without the alarm, another process has finished, and new keys may be those of real clients.
-    await testKeys.discard('create_revision', () => isFull(clients[0]));
-    await reclaimSpace(clients);
-  }
-  using maintenance = await Maintenance.connect(clients[0]);
-  await maintenance.disarm();
+  const { dbSize, dbSizeQuota } = await clients[0].status();
+  const target = targetBytes(toNumber(dbSize), Number(dbSizeQuota) || undefined);
+  const needsMore = (await reclaimSpace(clients)) > target && testKeys !== undefined;
+  // Without the alarm, another process has finished, and new keys may be those of real clients.
+  const mayContinue = (): Promise<boolean> => isFull(clients[0]);
+  if (needsMore) await shrinkTo(target, { clients, testKeys, keepsChanged: true, mayContinue });
+  await disarm(clients[0]);
   const deleted = needsMore
     ? ", and the pair's keys that were created during the rehearsal were deleted"
     : '';
   return `${FILLED}, so its history was compacted${deleted}`;
+}
+
+/** Returns the size at which a full database has room again. */
+export function targetBytes(fullBytes: number, quota: number | undefined): number {
+  // A file can exceed the quota, so an unknown one is assumed to be much smaller.
+  return TIGHT * (quota ?? fullBytes / 2);
+}
+
+interface ShrinkOptions {
+  readonly clients: readonly EtcdClient[];
+  readonly testKeys: TestKeys;
+  /** True if nothing could restore the keys that the test has only changed. */
+  readonly keepsChanged: boolean;
+  readonly mayContinue: () => Promise<boolean>;
+  readonly signal?: AbortSignal;
+}
+
+/** Discards the test's keys. Returns the size that remains, or undefined if it may not continue. */
+export async function shrinkTo(
+  target: number,
+  options: ShrinkOptions,
+): Promise<number | undefined> {
+  const { clients, testKeys, keepsChanged, mayContinue, signal } = options;
+  const discard = async (by: 'create_revision' | 'mod_revision'): Promise<number | undefined> => {
+    await testKeys.discard(by, mayContinue);
+    return (await mayContinue()) ? await reclaimSpace(clients, signal) : undefined;
+  };
+  const bytes = await discard('create_revision');
+  if (bytes === undefined || bytes <= target || keepsChanged) return bytes;
+  // The standby's readers would see a key of the source vanish, so those go last.
+  return await discard('mod_revision');
+}
+
+export async function disarm(client: EtcdClient): Promise<void> {
+  using maintenance = await Maintenance.connect(client);
+  await maintenance.disarm();
 }
 
 export async function isFull(client: EtcdClient): Promise<boolean> {

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { disarm, shrinkTo, TIGHT, targetBytes } from '../../clusters/free-quota.ts';
 import { TestKeys } from '../../clusters/test-keys.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { DatabaseSizes } from '../../download/database-sizes.ts';
@@ -14,8 +15,6 @@ import { type PromotedStandby, passGuard } from './evidence.ts';
 
 /* Frees the part of the standby's quota that a rehearsal's test has used. */
 
-/** Above this share of the quota, writing every key again might not fit. */
-const TIGHT = 0.5;
 /** etcd compares the file's size with the quota, so above this share the file has to shrink. */
 const FULL = 0.9;
 const REMEDY =
@@ -46,26 +45,28 @@ export async function makeRoom(standby: PromotedStandby): Promise<void> {
   const { context, client, checkpoint, signal } = standby;
   const status = await client.status();
   const hasAlarm = faultIn(status)?.code === 'DEST_NOSPACE';
-  let bytes = toNumber(status.dbSize);
-  const quota = (await readQuota(standby, status)) ?? (hasAlarm ? bytes : Number.POSITIVE_INFINITY);
+  const bytes = toNumber(status.dbSize);
+  const knownQuota = await readQuota(standby, status);
+  const quota = knownQuota ?? (hasAlarm ? bytes : Number.POSITIVE_INFINITY);
   const isFull = hasAlarm || bytes > FULL * quota;
   // A compaction also takes the history of other tenants.
   const isDedicated = ownershipOf(keyFilterOf(context.config), checkpoint).leases;
   if (!(isFull || (isDedicated && toNumber(status.dbSizeInUse) > TIGHT * quota))) return;
   context.logger.warn({ bytes, quota }, "freeing the space that the rehearsal's writes take");
-  using members = await Maintenance.connect(client);
-  const isStillRehearsing = async (): Promise<boolean> => (await passGuard(standby)) !== undefined;
-  // The standby's readers would see a key of the source vanish, so those go last.
-  for (const by of ['create_revision', 'mod_revision'] as const) {
-    await testKeysOf(standby).discard(by, isStillRehearsing);
-    if (!(await isStillRehearsing())) return;
-    await orAborted(members.compact(), signal);
-    if (!isFull) return;
-    bytes = await orAborted(members.defragment(), signal);
-    if (bytes <= TIGHT * quota) break;
+  const testKeys = testKeysOf(standby);
+  const mayContinue = async (): Promise<boolean> => (await passGuard(standby)) !== undefined;
+  if (!isFull) {
+    await testKeys.discard('create_revision', mayContinue);
+    using members = await Maintenance.connect(client);
+    if (await mayContinue()) await orAborted(members.compact(), signal);
+    return;
   }
-  if (hasAlarm && bytes > FULL * quota) throw full("discarding the test's keys frees too little");
-  await members.disarm();
+  const options = { clients: [client], testKeys, keepsChanged: false, mayContinue, signal };
+  const remaining = await shrinkTo(targetBytes(bytes, knownQuota), options);
+  if (remaining === undefined) return;
+  if (hasAlarm && remaining > FULL * quota)
+    throw full("discarding the test's keys frees too little");
+  await disarm(client);
 }
 
 async function readQuota(
