@@ -65,10 +65,13 @@ test('reports keepalives that are not answered', async () => {
   expect((await keep({}, false)).problem).toContain('does not answer keepalives');
 });
 
-test('a lease that only a lagging member lacks has not ended', async () => {
+test('a lease that only a lagging member or a restored source lacks has not ended', async () => {
   const source = {
     leases: async () => ({ leases: [] }),
     leaseTimeToLive: async (id: bigint) => ({ TTL: -1, grantedTTL: id === 1n ? 5 : 0 }),
   } as unknown as EtcdClient;
-  expect(await pollSource(async () => source)(new Set([1n, 2n]))).toEqual([2n]);
+  const poll = (verify: () => Promise<void>) =>
+    pollSource(async () => source, verify)(new Set([1n, 2n]));
+  expect(await poll(async () => undefined)).toEqual([2n]);
+  await expect(poll(() => Promise.reject(new Error('restored')))).rejects.toThrow('restored');
 });

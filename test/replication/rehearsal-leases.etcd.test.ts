@@ -1,6 +1,7 @@
 // @module-tag ci
 
 import { execFile } from 'node:child_process';
+import { rmSync } from 'node:fs';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
@@ -64,6 +65,30 @@ test.for(['--mode=mirror', '--mode=replica'])(
 );
 
 longTest('the leases of a watched source do too', () => expectLeasesToFollow('--source=watch'));
+
+longTest.for(['--source=raft', '--source=watch', '--mode=replica'])(
+  'with %s, a rebuilt source ends no lease',
+  async flag => {
+    await using pair = await startPair([flag]);
+    const { source, standby, syncer, command } = pair;
+    const id = (await source.etcdctl(['lease', 'grant', '600'])).split(' ')[1];
+    await run(source, `put svc/0 v --lease=${id}`);
+    syncer.start();
+    await syncer.caughtUp();
+    await command(REHEARSE);
+    await syncer.until(({ rehearsal }) => rehearsal?.leases?.kept === 1);
+    for (const member of source.members) {
+      await member.stop('SIGKILL');
+      rmSync(member.dataDir, { recursive: true });
+      member.start();
+    }
+    await source.ready();
+    await outlastTtl(standby);
+    expect(await keysAt(standby)).toEqual(['svc/0']);
+    if (flag !== '--mode=replica')
+      expect(await command(UNDO, 3)).toMatch(/--accept-loss.*--on-nonempty=prune/);
+  },
+);
 
 for (const [mode, version] of [
   ['mirror', '3.6'],

@@ -8,9 +8,14 @@ const MIN_INTERVAL_MS = 2_000;
 const INTERVAL_MS_PER_LEASE = 0.5;
 const LOOKUPS_IN_FLIGHT = 16;
 
-/** Finds ended leases by listing the source's. It only reads, which renews nothing. */
+/**
+ * Finds ended leases by listing the source's. It only reads, which renews nothing.
+ *
+ * @param verifyHistory rejects if the source may have been restored, which also makes leases vanish
+ */
 export function pollSource(
   connect: () => Promise<Pick<EtcdClient, 'leases' | 'leaseTimeToLive'>>,
+  verifyHistory: () => Promise<unknown>,
 ): FindEnded {
   let dueMs = 0;
   return async alive => {
@@ -23,6 +28,7 @@ export function pollSource(
     await inParallel(missing, LOOKUPS_IN_FLIGHT, async id => {
       if ((await leaseTimes(source, id)).granted <= 0) ended.push(id);
     });
+    if (ended.length > 0) await verifyHistory();
     dueMs = performance.now() + Math.max(MIN_INTERVAL_MS, listed.size * INTERVAL_MS_PER_LEASE);
     return ended;
   };

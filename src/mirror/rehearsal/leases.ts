@@ -57,7 +57,9 @@ export class RehearsalLeases implements AsyncDisposable {
         return { client, [Symbol.dispose]: () => client.close() };
       },
       list: () => this.#list(),
-      findEnded: reader ? scanBacklog(pipeline, reader, reading) : pollSource(connectToSource),
+      findEnded: reader
+        ? scanBacklog(pipeline, reader, reading)
+        : pollSource(connectToSource, async () => await entries.verifyHistory?.()),
       prove: client => this.#prove(client, signal),
       mayRevoke: (client, id) => this.#mayRevoke(client, id),
       isSuspended: () => reading.aborted,

@@ -1,4 +1,4 @@
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing } from '../../checkpoint/opening.ts';
@@ -76,7 +76,9 @@ export async function planUndo(
   const sourceNames = await proveSource(standby, source, destination.clusterId).catch(
     (error: unknown) => {
       signal.throwIfAborted();
-      blockers.push(`the source cannot take over again: ${errorText(error)}`);
+      blockers.push(
+        `the source cannot take over again: ${errorText(error)}${isRehearsal ? waysOut(standby, error) : ''}`,
+      );
       return undefined;
     },
   );
@@ -115,6 +117,16 @@ export async function planUndo(
       return saved;
     },
   };
+}
+
+/** Says how else the rehearsal can end, after the source has failed its proof with `error`. */
+function waysOut(standby: PromotedStandby, error: unknown): string {
+  const { code } = toSyncerError(error);
+  const failOver = 'run `etcd-syncer promote --accept-loss`';
+  if (code === 'SOURCE_UNREACHABLE') return `. If it is down for good, ${failOver}`;
+  if (code !== 'SOURCE_HISTORY_DIVERGED' && code !== 'SOURCE_CLUSTER_MISMATCH') return '';
+  const join = standby.context.config.source === 'raft' ? ' --join' : '';
+  return `. To keep the data from before that, ${failOver}. To keep the source's present data instead, stop every instance, delete the standby's key ${JSON.stringify(keyOf(standby))}, run \`etcd-syncer reset\` for each instance, and then \`etcd-syncer run${join} --on-nonempty=prune\``;
 }
 
 async function describeWriters(standby: PromotedStandby): Promise<string | false> {
@@ -179,15 +191,22 @@ async function proveSource(
   const { config } = context;
   const { clusterId } = await source.identify(context);
   if (clusterId !== checkpoint.clusterId)
-    throw new Error(`its addresses lead to another cluster, ${clusterId.toString(16)}`);
-  if (checkpoint.diverged !== undefined) throw new Error(checkpoint.diverged);
+    throw new SyncerError(
+      'SOURCE_CLUSTER_MISMATCH',
+      `its addresses lead to another cluster, ${clusterId.toString(16)}`,
+    );
+  if (checkpoint.diverged !== undefined)
+    throw new SyncerError('SOURCE_HISTORY_DIVERGED', checkpoint.diverged);
   await source.verifyHistory(context, checkpoint, signal);
   if (config.source === 'zookeeper' || config.sourceEndpoints.length === 0) return undefined;
   using client = await sourceCluster(context).connect({ clusterId });
   // A transaction is linearizable, and an empty one needs no permission.
   const { header } = await client.readKeys([]);
   if (Number(header?.revision ?? 0) < checkpoint.revision)
-    throw new Error(`it is below revision ${checkpoint.revision}, so it was restored or rebuilt`);
+    throw new SyncerError(
+      'SOURCE_HISTORY_DIVERGED',
+      `it is below revision ${checkpoint.revision}, so it was restored or rebuilt`,
+    );
   const { checkpoints = [] } =
     (await unlessDenied(readClusterCheckpoints(client, config.checkpointPrefix))) ?? {};
   const back = checkpoints.find(each => each.clusterId === standbyId);

@@ -30,6 +30,8 @@ export interface SourceEntries<S extends SourceEntry = SourceEntry> {
   skipped?(): void;
   /** For a rehearsal. Without it, the source's leases are polled at --source-endpoints. */
   leaseEnds?(): LeaseEndReader<S>;
+  /** For those polls: rejects if the source has been restored or rebuilt. */
+  verifyHistory?(): Promise<unknown>;
 }
 
 /** Is given the entries after the state in order, while none of them is applied. */

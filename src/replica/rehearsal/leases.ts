@@ -19,6 +19,7 @@ import { type DestinationAccess, openStandbyClient } from '../membership/standby
 import { readGrantedLeases } from '../promote/granted-leases.ts';
 import { promotionKeyOf, tryDecodePromotionKey } from '../records/promotion-key.ts';
 import type { UndoRecord } from '../records/undo-record.ts';
+import type { Receiver } from './receiver.ts';
 
 /** Without the promotion key, each check asks all members. */
 const RECHECK_MS = 10_000;
@@ -33,17 +34,20 @@ interface LeaseOptions {
   readonly storage: Storage;
   readonly record: () => UndoRecord | undefined;
   /** Only a source that the log follows is known to have the same history. */
-  readonly isFollowing: () => boolean;
+  readonly receiver: Pick<Receiver, 'isFollowing' | 'verifyHistory'>;
   readonly isOutdated: () => Promise<boolean>;
 }
 
 export function inheritedLeases(context: Context, options: LeaseOptions): InheritedLeases {
-  const { source, storage, record, isFollowing } = options;
-  const findEnded = pollSource(async () => required(source.client, "the source's client"));
+  const { source, storage, record, receiver } = options;
+  const findEnded = pollSource(
+    async () => required(source.client, "the source's client"),
+    () => receiver.verifyHistory(),
+  );
   return new InheritedLeases({
     connect: () => connect(context, required(record()?.promotion, 'the rehearsal').standby),
     list: client => listInherited(client, storage),
-    findEnded: async alive => (isFollowing() ? await findEnded(alive) : []),
+    findEnded: async alive => (receiver.isFollowing ? await findEnded(alive) : []),
     prove: proverOf(context, options),
     // No lease expires behind the fence, and a later keepalive would be forwarded to the source.
     isSuspended: () => (record()?.pending?.step ?? 'adopting') !== 'adopting',

@@ -181,7 +181,7 @@ export class Protection {
       });
       const isFollowing = (): boolean => receiver.isFollowing;
       const record = this.#currentRecord;
-      const leases = inheritedLeases(context, { source, storage, record, isFollowing, isOutdated });
+      const leases = inheritedLeases(context, { source, storage, record, receiver, isOutdated });
       return keep(isFollowing, { receiver, feed, leases }, () => receiver.run());
     };
     await runThenClose(work, () => closeStorage(storage), logger);

@@ -17,6 +17,7 @@ import type { Feed } from '../ha/feed.ts';
 import { replaceLearner } from '../ha/replace-learner.ts';
 import type { PromotionToUndo } from '../records/undo-record.ts';
 
+const VERIFY_MS = 5_000;
 const BACKOFF = { firstMs: 250, maxMs: 10_000 };
 
 interface ReceiverOptions {
@@ -56,6 +57,12 @@ export class Receiver {
 
   get isFollowing(): boolean {
     return this.#current?.link.hasLeaderContact === true;
+  }
+
+  /** Rejects unless the leader answers the learner, which a restored source does not have. */
+  async verifyHistory(): Promise<void> {
+    if ((await this.#current?.link.readIndex(VERIFY_MS, this.#options.signal)) === undefined)
+      throw new Error("the source's leader does not answer the learner");
   }
 
   get status(): Status['source'] | undefined {

@@ -122,6 +122,7 @@ export class RaftSource implements SourceStream {
       read: (from, to) => raftEntries.read(from, to),
       decide: entry => raftEntries.decide(entry as Entry),
       skipped: () => this.v2Keys.recordSkipped(),
+      leaseEnds: () => raftEntries.leaseEnds(),
     };
   }
 

@@ -109,6 +109,7 @@ export class WatchSource implements SourceStream {
       read: (from, to) => log.read(from, to, READ_BYTES),
       decide: entry => this.#decide(entry),
       outOfBandChanges: () => this.#poller.take(),
+      verifyHistory: () => this.#history.verify(),
     };
     this.#backlog = {
       get durableIndex() {
