@@ -73,9 +73,7 @@ export class DatabaseSizes {
    * this host.
    */
   async read(members: readonly SizedMember[]): Promise<readonly DatabaseSize[]> {
-    const advertised = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
-    const urls = [...new Set([...this.#endpoints, ...advertised])];
-    const sizes = await Promise.all(urls.map(url => this.#readSize(url)));
+    const sizes = await Promise.all(this.#urlsOf(members).map(url => this.#readSize(url)));
     return members.flatMap(({ id }) => sizes.find(size => size?.memberId === id) ?? []);
   }
 
@@ -96,12 +94,10 @@ export class DatabaseSizes {
   async clientStreams(
     members: readonly (SizedMember & Pick<Member, 'isLearner'>)[],
   ): Promise<ClientStreams> {
-    const advertised = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
-    const urls = [...new Set([...this.#endpoints, ...advertised])];
-    const pages = await Promise.all(urls.map(url => this.#metrics(url)));
+    const pages = await this.pages(members);
     const streams = { keepalives: 0, watches: 0, isPartial: false };
     for (const { id } of members.filter(({ isLearner }) => !isLearner)) {
-      const page = pages.find(each => each?.memberId === id);
+      const page = pages.find(each => each.memberId === id);
       streams.isPartial ||= page === undefined;
       streams.keepalives += page?.openStreams('LeaseKeepAlive') ?? 0;
       streams.watches += page?.openStreams('Watch') ?? 0;
@@ -109,9 +105,20 @@ export class DatabaseSizes {
     return streams;
   }
 
+  /** Returns the /metrics pages of those of these members that serve one. */
+  async pages(members: readonly SizedMember[]): Promise<readonly MemberMetrics[]> {
+    const pages = await Promise.all(this.#urlsOf(members).map(url => this.#metrics(url)));
+    return members.flatMap(({ id }) => pages.find(page => page?.memberId === id) ?? []);
+  }
+
   close(): void {
     for (const client of this.#clients.values()) client.close();
     this.#tls.close();
+  }
+
+  #urlsOf(members: readonly SizedMember[]): readonly string[] {
+    const advertised = members.flatMap(({ clientUrls }) => clientUrls.filter(isHttp).map(urlOf));
+    return [...new Set([...this.#endpoints, ...advertised])];
   }
 
   async #readSize(url: string): Promise<DatabaseSize | undefined> {

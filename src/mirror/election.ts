@@ -10,7 +10,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { findClusterId } from '../server/find-cluster-id.ts';
 import type { ModeContext } from '../server/mode.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
-import type { HaStatus } from '../server/status/fields/ha-status.ts';
+import { blockerAt, type HaStatus } from '../server/status/fields/ha-status.ts';
 import { readDivergence } from '../storage/data-dir/divergence.ts';
 import { LeaseHold } from './guards/lease-hold.ts';
 import { readCheckpointEarly } from './guards/read-checkpoint.ts';
@@ -18,6 +18,7 @@ import { refuseReversed } from './guards/refuse-reversed.ts';
 import { Contender, type ElectionEvent, instanceNameOf } from './ha/contender.ts';
 import { type Leader, leaderKey, readLeader } from './ha/leader-key.ts';
 import type { Promoter } from './promote/promoter.ts';
+import { LearnerRescue } from './rehearsal/learner-rescue.ts';
 import { RehearsalPeers } from './rehearsal/peers.ts';
 import type { RehearsalTracker } from './rehearsal/tracker.ts';
 import type { ActivePeriod, HaElection, SourceDriver } from './source/driver.ts';
@@ -31,7 +32,7 @@ interface ElectionOptions {
   readonly source: Pick<Source, 'identify'>;
   readonly driver: SourceDriver;
   readonly rehearsal: RehearsalTracker;
-  readonly promoter: Pick<Promoter, 'waiting' | 'withConnectTimeout'>;
+  readonly promoter: Pick<Promoter, 'isPromoteCommand' | 'waiting' | 'withConnectTimeout'>;
 }
 
 /** An instance's part in the election under --ha, across its periods and directions. */
@@ -45,6 +46,8 @@ export class Election {
   #client: EtcdClient | undefined;
   /** The active instance, as found by one that cannot identify the source yet. */
   #found: Leader | undefined;
+  #rescue: LearnerRescue | undefined;
+  #left: AbortController | undefined;
 
   constructor(context: ModeContext, options: ElectionOptions) {
     this.#context = context;
@@ -52,7 +55,11 @@ export class Election {
   }
 
   get status(): HaStatus | undefined {
-    if (this.#found === undefined) return this.contender?.status;
+    if (this.#found === undefined) {
+      const status = this.contender?.status;
+      const blocker = blockerAt('destination', this.#rescue?.blocker);
+      return status && { ...status, ...(blocker && { blocker }) };
+    }
     const { name, url } = this.#found;
     const replica = instanceNameOf(this.#context.config);
     return { role: 'standby', replica, writer: { name, url }, takeovers: 0 };
@@ -81,6 +88,7 @@ export class Election {
     }
     const fallback = new RehearsalPeers(this.#context, rehearsal, clusterId);
     this.contender = await this.#createContender({ clusterId, client, fallback });
+    this.#startRescue(this.contender);
   }
 
   /** Stays passive until this instance is elected. */
@@ -102,9 +110,25 @@ export class Election {
   }
 
   leave(): void {
+    this.#left?.abort();
+    this.#rescue = undefined;
     this.contender = undefined;
     this.#client?.close();
     this.#client = undefined;
+  }
+
+  #startRescue(contender: Contender<unknown>): void {
+    const { driver, rehearsal, promoter } = this.#options;
+    if (driver.replaceLearner === undefined || promoter.isPromoteCommand) return;
+    this.#left = new AbortController();
+    this.#rescue = new LearnerRescue(this.#context, {
+      tracker: rehearsal,
+      self: contender.self,
+      // A failover is about to remove the learner.
+      isStranded: () => contender.isStranded && promoter.waiting === 'none',
+      replace: driver.replaceLearner,
+    });
+    void this.#rescue.run(this.#left.signal);
   }
 
   /** Meanwhile it looks for the active instance, to which it can forward a failover. */

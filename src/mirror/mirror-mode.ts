@@ -19,6 +19,7 @@ import { heldAuthRoutes } from './ha/held-auth-routes.ts';
 import { type StepDownAnswer, stepDownRoute } from './ha/step-down-requester.ts';
 import { MirrorInstance } from './instance.ts';
 import { MemberPoller } from './member-poller.ts';
+import { replacementRoute } from './rehearsal/learner-rescue.ts';
 import { rehearsalRoute } from './rehearsal/peers.ts';
 import { repairRoute } from './repair-route.ts';
 import { phaseOf } from './role.ts';
@@ -74,6 +75,9 @@ export class MirrorMode implements Mode {
       ...this.#driver.routes,
       ...heldAuthRoutes(context.config.dataDir),
       rehearsalRoute(this.#instance.rehearsal, () => this.#instance.isElected),
+      replacementRoute(this.#instance.rehearsal, holder =>
+        this.#instance.election?.period?.leadership.yieldTo(holder),
+      ),
       stepDownRoute(() => this.#stepDown()),
     ];
     const repair = repairRoute(

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Checkpoint, RehearsalCheckpoint } from '../../src/checkpoint/types.ts';
+import { successorOf } from '../../src/learner/membership/successor.ts';
 import {
   LOCAL_REHEARSAL_FORMAT,
   type LocalRehearsal,
@@ -77,4 +78,22 @@ test('the file keeps every field, and refuses another format', () => {
 test('a takeover that has not replaced the learner leaves it with its holder', () => {
   const active = { id: 'j', name: 'o', url: 'http://o' };
   expect(reconcile(KNOWN, { standbyId: 2n, active })).toEqual({ ...KNOWN, active });
+});
+
+test("a replaced learner outranks the standby's record, but not a later election's", () => {
+  const learnerOf = (instanceId: string, memberId: bigint) =>
+    KNOWN.learner && { ...KNOWN.learner, instanceId, memberId };
+  const holder = { id: 'j', name: 'o', url: 'http://o' };
+  const replaced = {
+    ...KNOWN,
+    holder,
+    formerHolder: KNOWN.holder,
+    learner: learnerOf('j', successorOf(3n)),
+  };
+  const { parse, print } = LOCAL_REHEARSAL_FORMAT;
+  expect(parse(print(replaced))).toMatchObject(replaced);
+  expect(reconcile(replaced, KNOWN)).toEqual(replaced);
+  expect(reconcile(replaced, replaced)).toEqual({ ...replaced, formerHolder: undefined });
+  const elected = { ...KNOWN, learner: learnerOf('i', 4n) };
+  expect(reconcile(replaced, elected)).toEqual(elected);
 });

@@ -1,8 +1,11 @@
 // @module-tag nightly
 
+import { readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
+import { freePortRange } from '../kit/ports.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import {
   isRehearsing,
@@ -10,6 +13,7 @@ import {
   revisionOf,
   run,
   startPair,
+  UNDO,
   untilReceived,
 } from './rehearsal-kit.ts';
 
@@ -65,6 +69,12 @@ async function fillQuota(standby: EtcdCluster): Promise<void> {
     for (let i = 0; i < 100; i += 1) await standby.etcdctl(['put', 'big'], 'x'.repeat(500_000));
   };
   await expect(fill()).rejects.toThrow('space exceeded');
+}
+
+/** The ID and the peer URL of each learner. */
+async function learnersOf(source: EtcdCluster) {
+  const rows = (await source.etcdctl(['member', 'list'])).split('\n').map(row => row.split(', '));
+  return rows.filter(row => row.at(-1) === 'true').map(([id, , , url]) => ({ id, url }));
 }
 
 const words = (text: string): string[] => text.split('\n').filter(line => /^\S+$/.test(line));
@@ -159,6 +169,87 @@ test(
     await syncer.until(({ failover }) => failover?.answer === 'yes');
     await pair.command(['promote', '--undo', '--yes']);
     expect(await asRoot('pw', 'get late/3')).toContain('source');
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  "a dead holder's learner is replaced while the standby is down or full",
+  async () => {
+    await using pair = await startRehearsal(['--ha']);
+    const { source, standby, instances, expectReceiving } = pair;
+    const [first, second] = instances as [Syncer, Syncer];
+    await pair.begin();
+    await expectReceiving();
+    await standby.members[0]?.stop('SIGKILL');
+    await first.kill('SIGKILL');
+    await second.until(isRehearsing);
+    const learners = await learnersOf(source);
+    expect(learners).toMatchObject([{ url: second.peerUrl }]);
+
+    // The former holder starts first, and still believes that it has the learner.
+    await second.kill('SIGKILL');
+    first.start();
+    await first.until(isRehearsing);
+    second.start();
+    await expectReceiving(second, first);
+    await standby.members[0]?.start();
+    await expect
+      .poll(() => standby.etcdctl(['get', '', '--prefix']), { timeout: 60_000 })
+      .toContain(`"member_id":"${learners[0]?.id}"`);
+    await expect
+      .poll(() => second.output, { timeout: 60_000 })
+      .toContain('regained the leadership');
+    expect(await learnersOf(source)).toEqual(learners);
+
+    await fillQuota(standby);
+    second.signal('SIGSTOP');
+    await first.until(isRehearsing);
+    second.signal('SIGCONT');
+    await expectReceiving(first, second);
+    expect(await learnersOf(source)).toMatchObject([{ url: first.peerUrl }]);
+    await pair.expectFailover(first);
+  },
+  TIMEOUT_MS,
+);
+
+test(
+  'an instance that is cut off from the end of a rehearsal never evicts a live learner',
+  async () => {
+    await using pair = await startRehearsal(['--ha', '--auth=skip', '--dest-user=root:pw']);
+    const { source, standby, instances } = pair;
+    await run(standby, 'user add root:pw', 'auth enable');
+    const [first, stale] = instances as [Syncer, Syncer];
+    const untilBlocked = (reason: string) =>
+      stale.until(({ ha }) => ha?.blocker?.message.includes(reason) === true);
+    await pair.begin();
+    await pair.expectReceiving();
+    await stale.kill('SIGKILL');
+    await pair.command(UNDO);
+    await first.caughtUp();
+    const learners = await learnersOf(source);
+
+    const nowhere = `127.0.0.1:${await freePortRange(1)}`;
+    const file = join(stale.dataDir, 'mirror-rehearsal.json');
+    await writeFile(file, (await readFile(file, 'utf8')).replaceAll(first.httpAddress, nowhere));
+    stale.start(['--dest-user=root:wrong']);
+    await untilBlocked('is still connected to the source');
+    expect(await learnersOf(source)).toEqual(learners);
+
+    // It may replace a dead one, which the elected instance then takes back for good.
+    await first.kill('SIGKILL');
+    await stale.until(isRehearsing);
+    await untilReceived(stale, source);
+    first.start();
+    await run(source, 'put after source');
+    await first.caughtUp();
+    const regained = await learnersOf(source);
+    expect(regained).toMatchObject([{ url: first.peerUrl }]);
+    await stale.kill('SIGKILL');
+    stale.start(['--dest-user=root:wrong']);
+    await stale.untilLogged('do not list the learner');
+    expect(await learnersOf(source)).toEqual(regained);
+    expect(await standby.etcdctl(['get', 'after', '--user=root:pw'])).toContain('source');
   },
   TIMEOUT_MS,
 );

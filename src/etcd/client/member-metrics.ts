@@ -37,6 +37,18 @@ export class MemberMetrics {
     return Number.isFinite(value) ? value : undefined;
   }
 
+  /** True if the member has an open raft connection to this peer. */
+  isConnectedTo(peerId: bigint): boolean {
+    const series = `^etcd_network_active_peers\\{.*Remote="${peerId.toString(16)}"\\} [1-9]`;
+    return new RegExp(series, 'm').test(this.#text);
+  }
+
+  /** The total size of the raft messages that the member has received from this peer. */
+  bytesFrom(peerId: bigint): number {
+    const series = `etcd_network_peer_received_bytes_total\\{From="${peerId.toString(16)}"\\}`;
+    return this.value(series) ?? 0;
+  }
+
   /** Counts the calls of a gRPC method that have started and not finished. */
   openStreams(method: string): number {
     const total = (name: string): number => {

@@ -46,7 +46,7 @@ export async function joinSource(options: JoinOptions): Promise<bigint> {
   } catch (error) {
     if (!(options.isReplacement && isEtcdError(error, 'unhealthy cluster'))) throw error;
     options.logger.info('the source is missing a member; proposing the learner through raft');
-    return await proposeLearner(options);
+    return await proposeLearner(options, newMemberId());
   }
 }
 
@@ -66,10 +66,9 @@ export async function requireReachableMember(
 }
 
 /** A repeated or late proposal is harmless, because etcd never adds an ID twice. */
-async function proposeLearner(options: JoinOptions): Promise<bigint> {
+export async function proposeLearner(options: JoinOptions, id: bigint): Promise<bigint> {
   const { source, http, advertiseUrls: peerUrls, signal, logger } = options;
   const { clusterId, members } = await listMembers(source);
-  const id = newMemberId();
   const data = encodeAddition(
     { id, name: '', peerUrls, clientUrls: [], isLearner: true },
     requestId(id),

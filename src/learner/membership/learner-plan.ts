@@ -3,6 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { hasUrl } from './source-members.ts';
+import { isSuccessor } from './successor.ts';
 
 /*
  * Under --ha, the instances of a pair take turns at running a single learner. The learner record, a
@@ -63,7 +64,7 @@ const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
  * Decides which learner a newly active instance uses. An instance may resume a learner only if it
  * has every entry that the learner acknowledged, because leaders from etcd 3.6 on never resend
  * those. A member is removed only if it is a learner and all its peer URLs belong to this pair's
- * instances.
+ * instances, or its ID shows that one of them added it.
  *
  * Throws SEAT_PROMOTED if another instance's learner is now a voter: removing a voter is the
  * operator's decision.
@@ -72,7 +73,9 @@ export function planLearner(facts: LearnerFacts): LearnerPlan {
   const { record, members, peerUrls } = facts;
   const pairUrls = [...(record?.peerUrls ?? facts.otherUrls ?? []), ...peerUrls];
   const pairMembers = members.filter(
-    member => member.peerUrls.length > 0 && member.peerUrls.every(url => hasUrl(pairUrls, url)),
+    member =>
+      isSuccessor(member.id, record?.memberId) ||
+      (member.peerUrls.length > 0 && member.peerUrls.every(url => hasUrl(pairUrls, url))),
   );
   for (const member of pairMembers) refuseEtcdServer(member);
   // A learner that lacks one of this instance's URLs is replaced, so that the members dial that too.

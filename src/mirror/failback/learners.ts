@@ -4,6 +4,7 @@ import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
+import { isSuccessor } from '../../learner/membership/successor.ts';
 import { learnerRecordKey } from '../ha/leader-key.ts';
 import { readLearnerRecord } from '../ha/learner-record.ts';
 
@@ -31,7 +32,9 @@ export async function findLearners(config: Config, ended: EndedDirection) {
   const stale: bigint[] = [];
   const others: bigint[] = [];
   for (const { ID, isLearner, peerURLs } of (await ended.source.memberList()).members) {
-    const isStale = ids.includes(toId(ID)) || peerURLs?.some(url => urls.includes(url));
+    const isStale =
+      ids.some(id => id === toId(ID) || isSuccessor(toId(ID), id)) ||
+      peerURLs?.some(url => urls.includes(url));
     if (isLearner) (isStale ? stale : others).push(toId(ID));
   }
   return { stale, others };

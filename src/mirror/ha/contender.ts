@@ -235,6 +235,11 @@ export class Contender<Data> {
     );
   }
 
+  /** True if this instance neither holds the leadership nor can win it, and follows no other. */
+  get isStranded(): boolean {
+    return this.#period === undefined ? this.#isStranded : !this.#period.leadership.isHeld;
+  }
+
   /** True if this instance is passive, and a takeover could continue from its data. */
   get isWarm(): boolean {
     return this.#follower?.isWarm === true;
@@ -285,6 +290,7 @@ export class Contender<Data> {
     const period: PeriodState = { learnerDueMs: performance.now(), lost, leadership };
     this.#period = period;
     this.#hasSteppedDown = false;
+    this.#isStranded = false;
     this.#takeovers += 1;
     const warm = this.#wasCaughtUp(follower);
     logger.info({ ...this.self, warm }, 'elected: this instance is now active');
@@ -405,8 +411,8 @@ export class Contender<Data> {
 
   /**
    * A test has disabled the standby, which must not stop the pair from receiving. The instance that
-   * has been receiving stays active. If it is gone, another may act only for a failover, which frees a
-   * full standby.
+   * has been receiving stays active. If it is gone, another may act once it has replaced the learner
+   * (../rehearsal/learner-rescue.ts), or for a failover, which frees a full standby.
    */
   async #withoutElection(
     follower: Follower<Data>,

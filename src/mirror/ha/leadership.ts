@@ -133,6 +133,12 @@ export class Leadership implements WriteGate {
     return { key: this.#options.key, createRevision: this.#lease.createRevision };
   }
 
+  /** Ends a lapsed leadership in favor of another instance, which has taken over without an election. */
+  yieldTo(successor: InstanceIdentity): void {
+    if (this.isHeld || this.#isStopped || isSameInstance(successor, this.#options.instance)) return;
+    this.#lostTo(successor);
+  }
+
   /** Waits until the leadership is held, lost or resigned. Returns true if it is held. */
   async settled(signal: AbortSignal): Promise<boolean> {
     while (!this.isHeld && this.#successor === undefined && !this.#isStopped) {

@@ -27,6 +27,8 @@ export interface LocalRehearsal {
   readonly active?: InstanceIdentity | undefined;
   /** The instance that has the learner. It differs from `active` during a takeover. */
   readonly holder?: InstanceIdentity | undefined;
+  /** The instance whose learner `holder` has replaced, until the standby records that. */
+  readonly formerHolder?: InstanceIdentity | undefined;
   /** With --ha and --source=raft. */
   readonly learner?: LearnerRecord | undefined;
 }
@@ -39,6 +41,7 @@ const STORED = z.object({
   record: z.string(),
   active: INSTANCE.optional(),
   holder: INSTANCE.optional(),
+  former_holder: INSTANCE.optional(),
   learner: z.string().optional(),
 });
 
@@ -59,10 +62,11 @@ export const LOCAL_REHEARSAL_FORMAT: FileFormat<LocalRehearsal> = {
       record: REHEARSAL_RECORD.parse(JSON.parse(stored.record)),
       active,
       holder,
+      formerHolder: stored.former_holder,
       learner: learner ? decodeLearnerRecord(Buffer.from(learner), standbyId) : undefined,
     };
   },
-  print({ standbyId, checkpoint, record, active, holder, learner }) {
+  print({ standbyId, checkpoint, record, active, holder, formerHolder, learner }) {
     const textOf = (value: Uint8Array): string => Buffer.from(value).toString();
     return JSON.stringify({
       format: FORMAT,
@@ -71,6 +75,7 @@ export const LOCAL_REHEARSAL_FORMAT: FileFormat<LocalRehearsal> = {
       record: textOf(encodeRehearsal(record)),
       active,
       holder,
+      former_holder: formerHolder,
       learner: learner && textOf(encodeLearnerRecord(learner)),
     });
   },

@@ -98,6 +98,7 @@ export class RehearsalPeers implements ElectionFallback {
   async findActive(isReadable: boolean): Promise<Leader | undefined> {
     for (const candidate of this.#candidates) {
       const answer = await this.#ask(candidate);
+      if (answer?.record) await this.#tracker.noteReplacement(answer.record);
       if (answer?.active !== true) continue;
       const nowMs = performance.now();
       this.#keyless = candidate;

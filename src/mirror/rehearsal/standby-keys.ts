@@ -17,6 +17,7 @@ import {
   writePutOp,
   writeValueCompare,
 } from '../../etcd/wire/txn-encode.ts';
+import { isSuccessor } from '../../learner/membership/successor.ts';
 import {
   type InstanceIdentity,
   lastLeaderKey,
@@ -54,9 +55,15 @@ export function reconcile(
 ): LocalRehearsal | undefined {
   const { standbyId, checkpoint } = found;
   const active = found.active ?? known?.active;
-  const learner = found.learner ?? known?.learner;
+  const isAhead = supersedes(known?.learner, found.learner);
+  const learner = isAhead ? known?.learner : found.learner;
   const holder = [active, known?.holder].find(each => each?.id === learner?.instanceId);
-  const election = { active, learner, holder };
+  const election = {
+    active,
+    learner,
+    holder,
+    formerHolder: isAhead ? known?.formerHolder : undefined,
+  };
   if (checkpoint === undefined) return known && { ...known, ...election };
   if (known !== undefined && isRolledBack(checkpoint, known.checkpoint, found.isMarked))
     return known;
@@ -64,6 +71,14 @@ export function reconcile(
   const started_ms = checkpoint.opening.atMs;
   const record = [found.record, known?.record].find(each => each?.started_ms === started_ms);
   return { standbyId, checkpoint, record: record ?? { started_ms }, ...election };
+}
+
+/** True if `other` is missing, or names a learner that `record`'s has replaced without an election. */
+export function supersedes(
+  record: LearnerRecord | undefined,
+  other: LearnerRecord | undefined,
+): boolean {
+  return other === undefined || isSuccessor(record?.memberId, other.memberId);
 }
 
 /** True if a test has put back a checkpoint from before the rehearsal, as from a dump of all keys. */
@@ -124,11 +139,11 @@ export class StandbyKeys {
     }
   }
 
-  /** Puts the record back unless there is a valid one. Without it, a takeover cannot free the learner's slot. */
+  /** Puts the record back unless there is a current one. Without it, a takeover cannot free the learner's slot. */
   async restoreLearner(record: LearnerRecord): Promise<void> {
     const key = this.#keys.learner;
     const value = await this.#get(key);
-    if (value && tryDecodeLearnerRecord(value, record.destination)) return;
+    if (!supersedes(record, value && tryDecodeLearnerRecord(value, record.destination))) return;
     const txn = ifUnchanged(key, value);
     // The learner may have acknowledged more entries since it was offered.
     writePutOp(txn, key, encodeLearnerRecord({ ...record, handOver: undefined }), 0n);

@@ -6,11 +6,12 @@ import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isSuccessor } from '../../learner/membership/successor.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import { MIN_BALLAST_BYTES } from '../../storage/data-dir/ballast.ts';
 import { type LocalRehearsal, localRehearsal } from './local-record.ts';
 import { type RehearsalRecord, readRehearsal, statusOf } from './record.ts';
-import { type FoundKeys, reconcile, StandbyKeys } from './standby-keys.ts';
+import { type FoundKeys, reconcile, StandbyKeys, supersedes } from './standby-keys.ts';
 
 const POLL_MS = 250;
 /** Each rejected login costs the standby a password hash. */
@@ -112,6 +113,18 @@ export class RehearsalTracker {
     return this.#update(() => this.#store(this.#current ?? rehearsal));
   }
 
+  /** Takes the learner and its holder from `other`, if that has replaced the known one. */
+  async noteReplacement(other: LocalRehearsal): Promise<void> {
+    const { learner, holder, formerHolder } = other;
+    const isNew = (): boolean => isSuccessor(learner?.memberId, this.#current?.learner?.memberId);
+    // An update may have to wait for a standby that is down.
+    if (!isNew()) return;
+    await this.#update(async () => {
+      if (this.#current && isNew())
+        await this.#store({ ...this.#current, learner, holder, formerHolder });
+    });
+  }
+
   /** Forgets the rehearsal that this instance has ended. */
   async end(): Promise<void> {
     await this.refresh();
@@ -162,7 +175,8 @@ export class RehearsalTracker {
     const { learner } = this.#current;
     try {
       await keys.clearMalformedLeader();
-      if (learner && !found.learner && this.#isElected()) await keys.restoreLearner(learner);
+      if (learner && supersedes(learner, found.learner) && this.#isElected())
+        await keys.restoreLearner(learner);
     } catch (error) {
       this.#context.logger.debug(
         { reason: errorText(error) },

@@ -4,6 +4,7 @@ import type { Route } from '../../server/http/routes.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
 import type { Contender, ContenderPeriod, PassiveRole } from '../ha/contender.ts';
 import type { ElectionFallback } from '../ha/election-fallback.ts';
+import type { LearnerRecord } from '../ha/learner-record.ts';
 import type { SourceConsumer, SourceStream } from './stream.ts';
 
 /**
@@ -21,6 +22,8 @@ export interface SourceDriver<Data = unknown> {
   readonly followers: number | undefined;
   /** With --ha: how this instance keeps up while another one is active. */
   passive(election: HaElection): PassiveRole<Data>;
+  /** With --ha: replaces a shared learner that no instance uses, and returns the new member ID. */
+  readonly replaceLearner?: (replacement: LearnerReplacement) => Promise<bigint>;
   /**
    * Starts a period in which this instance writes to the destination. Without --ha there is only
    * one such period, and `period` is undefined.
@@ -34,6 +37,16 @@ export interface HaElection {
   /** A destination client with short deadlines. */
   readonly client: EtcdClient;
   readonly fallback?: ElectionFallback;
+}
+
+/** With --ha: a takeover of the learner while a rehearsing standby allows no election. */
+export interface LearnerReplacement {
+  readonly clusterId: bigint;
+  readonly record: LearnerRecord;
+  /** Cancels a replacement that has not changed the source yet. */
+  readonly signal: AbortSignal;
+  /** Cancels it at any point. */
+  readonly stopping: AbortSignal;
 }
 
 /** With --ha: a period in which this instance is the active one. */

@@ -8,12 +8,14 @@ import type { PassiveRole } from '../../mirror/ha/contender.ts';
 import type {
   ActivePeriod,
   HaElection,
+  LearnerReplacement,
   SourceDriver,
   SourceSession,
 } from '../../mirror/source/driver.ts';
 import type { DriverOptions } from '../../mirror/source/source.ts';
 import type { Route } from '../../server/http/routes.ts';
 import { closeStorage, type Storage } from '../../storage/data-dir/storage.ts';
+import { replaceAbandonedLearner } from './ha/abandoned-learner.ts';
 import { feedRoutes } from './ha/log-feed.ts';
 import { PassiveFollower } from './ha/passive-follower.ts';
 import { SharedLearnerPeriod } from './ha/shared-learner-period.ts';
@@ -61,6 +63,9 @@ export class RaftDriver implements SourceDriver<Storage> {
       },
     };
   }
+
+  readonly replaceLearner = (replacement: LearnerReplacement): Promise<bigint> =>
+    replaceAbandonedLearner(this.#context, replacement);
 
   activate(signal: AbortSignal, period?: ActivePeriod<Storage>): SourceSession {
     this.#session = new LearnerSession(this.#context, {

@@ -3,6 +3,7 @@ import { destinationCluster, sourceCluster } from '../../../clusters/cluster.ts'
 import type { Context } from '../../../config/context.ts';
 import { removeLearner } from '../../../learner/membership/remove-learner.ts';
 import { listMembers } from '../../../learner/membership/source-members.ts';
+import { isSuccessor } from '../../../learner/membership/successor.ts';
 import { leaderKey, learnerRecordKey, readLeader } from '../../../mirror/ha/leader-key.ts';
 import { readLearnerRecord } from '../../../mirror/ha/learner-record.ts';
 
@@ -26,7 +27,10 @@ export async function removeSharedLearner(
   const prefix = utf8ToByteString(context.config.checkpointPrefix);
   const { record } = await readLearnerRecord(destination, learnerRecordKey(prefix, clusterId));
   const active = await readLeader(destination, leaderKey(prefix, clusterId));
-  const memberId = members.find(({ id, isLearner }) => isLearner && id === record?.memberId)?.id;
+  const memberId = members.find(
+    ({ id, isLearner }) =>
+      isLearner && (id === record?.memberId || isSuccessor(id, record?.memberId)),
+  )?.id;
   if (memberId === undefined) return undefined;
   if (active !== undefined) return { memberId, usedBy: active.name };
   await removeLearner(context, { clusterId, memberId });
