@@ -23,6 +23,8 @@ const RENEWALS_PER_TTL = 5;
  * next endpoint.
  */
 const STALL_TTL_DIVISOR = 3;
+/** How many renewals wait for a predecessor's key to expire. A restarted destination extends its lease. */
+const LEFTOVER_RENEWALS = 3 * RENEWALS_PER_TTL;
 
 type KeepAliveStream = ClientDuplexStream<bigint, pb.LeaseKeepAliveResponse>;
 
@@ -57,6 +59,7 @@ export class Leadership implements WriteGate {
   #deadlineMs: number;
   /** See `lapsed`. */
   #predecessor: InstanceIdentity | undefined;
+  #leftoverSightings = 0;
   #successor: InstanceIdentity | undefined;
   #stream: KeepAliveStream | undefined;
   #endpoint = '';
@@ -197,7 +200,7 @@ export class Leadership implements WriteGate {
       if (this.isHeld) await this.#keepAlive();
       const leader = await this.#findLeader();
       if (leader === undefined) await this.#reacquire();
-      else if (leader.createRevision !== this.#lease.createRevision) this.#lostTo(leader);
+      else if (leader.createRevision !== this.#lease.createRevision) this.#onOtherLeader(leader);
       else if (!this.isHeld) await this.#keepAlive();
     } catch (error) {
       const { code, message } = toSyncerError(error);
@@ -285,6 +288,13 @@ export class Leadership implements WriteGate {
       { lease: lease.leaseId.toString(16) },
       'regained the leadership: no other instance took over in the meantime',
     );
+  }
+
+  /** The predecessor's key may date from before the outage. Only one that does not expire is a takeover. */
+  #onOtherLeader(leader: Leader): void {
+    const mayBeLeftover = this.#predecessor && isSameInstance(leader, this.#predecessor);
+    if (mayBeLeftover && this.#leftoverSightings < LEFTOVER_RENEWALS) this.#leftoverSightings += 1;
+    else this.#lostTo(leader);
   }
 
   #lostTo(successor: InstanceIdentity): void {
