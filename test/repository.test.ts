@@ -4,6 +4,7 @@ import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 import { generatedPages } from '../scripts/generate-docs.ts';
 import { VERSION } from '../src/base/version.ts';
+import { startsServers } from './kit/tiers.ts';
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)));
 const PAGES = [
@@ -92,6 +93,8 @@ describe('the table of invariants', () => {
   test.each(named.map(text => [text] as const))('%s', text => {
     const { file, title } = parseTest(text);
     expect(file).toMatch(/\.test\.ts$/);
+    if (startsServers(file))
+      expect(readFileSync(join(root, 'test', file), 'utf8')).toContain('tag data-safety\n');
     if (title !== '') expect(hasTitle(file, title)).toBe(true);
   });
 });

@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -44,7 +45,7 @@ async function nameAt(client: EtcdClient): Promise<string> {
 const put = (client: EtcdClient, key: string) =>
   client.txnOf({ success: [{ request_put: { key: Buffer.from(key), value: Buffer.from('1') } }] });
 
-describe.each([false, true])('with usesHttp2 %s', { retry: 0 }, usesHttp2 => {
+describe.each([false, true])('with usesHttp2 %s', usesHttp2 => {
   test('a foreign endpoint receives neither a write nor the password', async () => {
     await using link = await FaultLink.start(FOREIGN, { records: true });
     const context = contextWith([link.url, OWN], { flags: { destUser: 'root:the-password' } });

@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -45,7 +46,7 @@ test('every command has a row, unless it never dials etcd', async () => {
 
 for (const each of CASES) {
   const title = `${each.mode} mode with a ${each.fault} first endpoint at ${each.sides.join(' and ')}`;
-  test(title, { retry: 0, timeout: LIFE_MS }, () => runRows(each));
+  test(title, { timeout: LIFE_MS }, () => runRows(each));
 }
 
 async function runRows({ mode, fault, sides }: Case): Promise<void> {

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { dirname } from 'node:path';
 import { expect, test } from 'vitest';

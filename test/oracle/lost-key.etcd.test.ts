@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
 import { EtcdCluster } from '../kit/cluster.ts';

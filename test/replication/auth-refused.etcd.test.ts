@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { Etcd3 } from 'etcd3';
 import { describe, expect, test } from 'vitest';

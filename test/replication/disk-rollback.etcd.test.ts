@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { cpSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';

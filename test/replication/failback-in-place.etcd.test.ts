@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';

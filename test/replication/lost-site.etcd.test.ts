@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 // @module-tag sites
 
 import { readFile } from 'node:fs/promises';

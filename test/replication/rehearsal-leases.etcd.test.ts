@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

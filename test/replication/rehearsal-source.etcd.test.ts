@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
 import { bulkReadsAt, sumOfMetric } from '../kit/source-load.ts';

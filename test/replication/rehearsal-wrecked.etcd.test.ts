@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { readdirSync, rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
@@ -100,7 +101,7 @@ async function failOverWrecked(
   await run(standby, 'put new 1');
 }
 
-describe('after the test has wrecked the standby', { retry: 0 }, () => {
+describe('after the test has wrecked the standby', () => {
   test("a failover has the source's data", () => failOverWrecked('running', deleteAll));
 
   longTest.each([

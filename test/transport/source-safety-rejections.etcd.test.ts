@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';

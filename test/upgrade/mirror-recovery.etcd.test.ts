@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 // Upgrades in mirror mode around a failover, a failback or an undo, from the samples of
 // scripts/mirror-recipes.ts. The tests assert only what an operator can observe.

@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 // Upgrades during a rehearsal or its undo. The tests assert only what an operator can observe.
 import { describe, expect, test } from 'vitest';

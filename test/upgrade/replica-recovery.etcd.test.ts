@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 // Upgrades in replica mode around an adoption, a standby-only promotion or an undo, from the samples
 // of scripts/adoption-recipes.ts and scripts/replica-recipes.ts. The tests assert only what an

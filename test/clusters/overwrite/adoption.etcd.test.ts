@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { cpSync, existsSync, renameSync, rmSync, statSync } from 'node:fs';
 import { pino } from 'pino';
@@ -51,7 +52,7 @@ async function setUp() {
   return { pair, instance, ids, context, adopt, replicate, failOver, confirmPrimary };
 }
 
-describe('the guard before a fence', { retry: 0 }, () => {
+describe('the guard before a fence', () => {
   test('adopts the primary only with --force, and after a warning', async () => {
     const { pair, adopt, replicate, confirmPrimary } = await setUp();
     const confirm = async (): Promise<void> => void (await confirmPrimary('b'));

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { readFileSync } from 'node:fs';
 import { pino } from 'pino';
@@ -37,7 +38,7 @@ async function promote(mirror: Mirror, args: readonly string[]): Promise<Context
   return contextOf(loadConfig(flags, {}), pino({ level: 'silent' }));
 }
 
-describe('the guard in mirror mode', { retry: 0 }, () => {
+describe('the guard in mirror mode', () => {
   test('an undo leaves the users of a standby that was promoted after its plan', async () => {
     await using mirror = await startPair();
     const context = await promote(mirror, REHEARSE);

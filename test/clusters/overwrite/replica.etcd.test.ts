@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { cpSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -94,7 +95,7 @@ async function missRehearsalEnd(version: Parameters<typeof binariesFor>[0]): Pro
   expect(await pair.ctl(['get', 'shared'])).toBe('shared\n2\n');
 }
 
-describe('the guard in replica mode', { retry: 0 }, () => {
+describe('the guard in replica mode', () => {
   test('tells a rehearsal from a later failover without any key', () => missRehearsalEnd('3.6'));
   for (const version of ['3.5', '3.7'] as const)
     longTest(`does so on etcd ${version}`, () => missRehearsalEnd(version));

@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { execFile } from 'node:child_process';
 import { cp, lstat, rename, rm } from 'node:fs/promises';

@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { expect, test } from 'vitest';
 import { availableReleases } from '../../kit/binaries.ts';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { SyncerError } from '../../../src/base/errors/errors.ts';

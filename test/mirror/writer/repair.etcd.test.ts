@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { Etcd3 } from 'etcd3';
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { once } from 'node:events';
 import { readFileSync, rmSync } from 'node:fs';

@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,6 @@
 // @module-tag ci
 // @module-tag data-safety
+// @module-tag data-safety
 
 import { once } from 'node:events';
 import { appendFileSync, cpSync, readFileSync, rmSync } from 'node:fs';

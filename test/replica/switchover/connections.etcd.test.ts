@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { once } from 'node:events';
 import { createServer } from 'node:http';

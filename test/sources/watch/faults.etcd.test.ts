@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';

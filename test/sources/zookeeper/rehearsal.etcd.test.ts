@@ -1,4 +1,5 @@
 // @module-tag nightly
+// @module-tag data-safety
 // @module-tag zookeeper
 
 import { expect, test } from 'vitest';

@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 
 import { afterAll, beforeEach, expect, test } from 'vitest';
 import { NEW_AUTH_STATE } from '../../../../src/base/model/auth.ts';
