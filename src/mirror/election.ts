@@ -81,11 +81,10 @@ export class Election {
     this.#client = client;
     const clusterId = (await config.dataDir.clusterId()) ?? (await this.#identify(client));
     const { rehearsal } = this.#options;
-    if (rehearsal.current === undefined) {
-      await readCheckpointEarly(this.#context, clusterId);
-      // Check for a replication loop first, because the election writes keys to the destination.
-      if (this.#options.promoter.waiting === 'none') await refuseReversed(this.#context);
-    }
+    if (rehearsal.current === undefined) await readCheckpointEarly(this.#context, clusterId);
+    // Check for a replication loop first, because the election writes keys to the destination.
+    if (this.#options.promoter.waiting === 'none')
+      await refuseReversed(this.#context, rehearsal.current?.standbyId);
     const fallback = new RehearsalPeers(this.#context, rehearsal, clusterId);
     this.contender = await this.#createContender({ clusterId, client, fallback });
     this.#startRescue(this.contender);

@@ -171,8 +171,10 @@ export class RehearsalTracker {
 
   /** A full standby refuses this. Each poll tries again, including the one that finds the rehearsal ended. */
   async #repairElection(keys: StandbyKeys, found: FoundKeys): Promise<void> {
-    if (this.#current?.standbyId !== found.standbyId) return;
-    const { learner } = this.#current;
+    const known = this.#current;
+    // A cluster that a test has rebuilt is the standby once an undo has put the checkpoint there.
+    if (known === undefined || (known.standbyId !== found.standbyId && !found.checkpoint)) return;
+    const learner = known.learner && { ...known.learner, destination: found.standbyId };
     try {
       await keys.clearMalformedLeader();
       if (learner && supersedes(learner, found.learner) && this.#isElected())
