@@ -16,6 +16,7 @@ import { requireRoomForRecords } from '../storage/data-dir/write-check.ts';
 import type { Pipeline } from './pipeline/pipeline.ts';
 import {
   assessCopy,
+  assessUndo,
   findAlarm,
   readStandby,
   requireCheckpoint,
@@ -95,7 +96,10 @@ export class FailoverReadiness {
     const checkpoint = pipeline?.destination.writer.checkpoint;
     // Each write proves the checkpoint, the quorum and the absence of alarms, so nothing is read.
     if (checkpoint && !pipeline.isBlocked) {
-      const blocker = findFailoverBlocker(assessCopy(checkpoint, sampleCopy(pipeline)));
+      const blocker = findFailoverBlocker({
+        ...assessCopy(checkpoint, sampleCopy(pipeline)),
+        ...assessUndo(checkpoint, pipeline.committed),
+      });
       return blocker && pipeline.phase === 'replicating' && pipeline.confirmed > 0
         ? undecided('a large transaction is only partly applied, which normally takes a moment')
         : answerTo(blocker);
@@ -151,8 +155,11 @@ export class FailoverReadiness {
         code: 'DEST_PROMOTED',
         message: 'the destination has already been promoted',
       });
-    const blocker = findFailoverBlocker(assessCopy(checkpoint));
     const committed = this.#host.pipeline()?.committed ?? Number.POSITIVE_INFINITY;
+    const blocker = findFailoverBlocker({
+      ...assessCopy(checkpoint),
+      ...assessUndo(checkpoint, committed),
+    });
     if (blocker !== undefined || committed <= checkpoint.index) return answerTo(blocker);
     // The promotion's records go to the standby, so only a backlog needs the disk.
     return await requireRoomForRecords(config.dataDir.path).then(

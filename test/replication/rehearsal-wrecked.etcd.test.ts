@@ -261,6 +261,33 @@ describe('after the test has wrecked the standby', () => {
     await run(mirror.standby, 'put new 1');
   });
 
+  longTest('status and a dry run know that a failover finishes an undo', async () => {
+    await using mirror = await startPair();
+    const { source, standby, syncer, command } = mirror;
+    await rehearse(mirror);
+    await run(standby, 'put app/a test');
+    await syncer.kill();
+    await command(UNDO);
+    await source.members[0]?.stop('SIGKILL');
+    syncer.start();
+    await untilAnswer(mirror, 'yes');
+    await command([...FAIL_OVER, '--dry-run']);
+    await command(FAIL_OVER);
+    expect(await standby.etcdctl(['get', 'app/a'])).toContain('source');
+  });
+
+  longTest('a returning service finds the writes since --standby-only', async () => {
+    await using mirror = await startPair(['--after-promote']);
+    const { standby, syncer, command } = mirror;
+    await rehearse(mirror);
+    await syncer.kill();
+    await command([...FAIL_OVER, '--standby-only', '--accept-incomplete']);
+    await run(standby, 'put real 1');
+    syncer.start();
+    await syncer.until(({ old_source }) => !!old_source?.promoted_undated_write_before);
+    expect(await command(UNDO, 2)).toContain('To keep their writes');
+  });
+
   longTest('an old data directory cannot discard what --standby-only has promoted', async () => {
     await using mirror = await startPair();
     const { standby, syncer, command } = mirror;

@@ -18,7 +18,7 @@ import { mayCompact } from '../writer/may-compact.ts';
 import { findLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { SourceDeadline, type SourceProbe } from './source-deadline.ts';
-import { assessCopy, findAlarm, readStandby, sampleCopy } from './standby-facts.ts';
+import { assessCopy, assessUndo, findAlarm, readStandby, sampleCopy } from './standby-facts.ts';
 import { evaluatePromotion } from './verdict.ts';
 
 /** How long the source is observed for client writes. */
@@ -291,6 +291,7 @@ export class PromotionReadiness {
     if (mismatch !== undefined) throw mismatch;
     this.record({
       ...assessCopy(checkpoint, this.#facts),
+      ...assessUndo(checkpoint, replication.committed),
       isInRehearsal: checkpoint.opening?.kind === 'rehearsing',
       revision: Math.max(this.#facts.revision, checkpoint.revision),
     });

@@ -61,6 +61,15 @@ export function assessCopy(
   return { confirmed, isConsistent: isComplete && sampled?.isConsistent !== false };
 }
 
+/** @param committed the last index of the local data, from which an undo restores the standby */
+export function assessUndo(
+  { index, seeding }: Checkpoint,
+  committed: number,
+): Pick<PromotionFacts, 'canFinishUndo'> {
+  const needed = Math.max(index, seeding?.index ?? 0);
+  return { canFinishUndo: seeding?.undo === true && index > 0 && committed >= needed };
+}
+
 /** Rejects if the destination is down. */
 export async function findAlarm(
   client: EtcdClient,

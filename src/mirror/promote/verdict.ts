@@ -60,12 +60,12 @@ export function evaluatePromotion(
 
 /** Returns the blocker that --accept-loss does not lift, if any. /status asks this too. */
 export function findFailoverBlocker(
-  facts: Pick<PromotionFacts, 'alarm' | 'isConsistent' | 'isWriteFailing'>,
+  facts: Pick<PromotionFacts, 'alarm' | 'isConsistent' | 'isWriteFailing' | 'canFinishUndo'>,
 ): PromotionIssue | undefined {
   if (facts.alarm !== undefined) return facts.alarm;
   if (facts.isWriteFailing)
     return { code: 'DEST_UNREACHABLE', text: 'the standby is not accepting writes' };
-  if (facts.isConsistent) return undefined;
+  if (facts.isConsistent || facts.canFinishUndo) return undefined;
   return {
     code: 'PROMOTE_INCONSISTENT',
     text: 'the destination does not match any single revision of the source: it has received no data yet, or only part of a snapshot or a large entry',
@@ -75,7 +75,10 @@ export function findFailoverBlocker(
 function findBlockers(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
   const { isSourceAnswering, lateWrites, differences } = facts;
   // A real promotion waits for a failing write, since the operator may be repairing the standby.
-  const blocker = findFailoverBlocker(request.dryRun ? facts : { ...facts, isWriteFailing: false });
+  // It has also finished an undo by now, if it can.
+  const blocker = findFailoverBlocker(
+    request.dryRun ? facts : { ...facts, isWriteFailing: false, canFinishUndo: false },
+  );
   const found = blocker === undefined ? [] : [blocker];
   // Nothing else is assessed after an alarm was found.
   if (facts.alarm !== undefined) return found;
@@ -150,7 +153,7 @@ function startWarnings(facts: PromotionFacts): PromotionIssue[] {
   if (isInRehearsal)
     return [
       {
-        text: "a failover first saves and discards the rehearsal's writes, and applies the source's since then",
+        text: "a failover first saves and discards the rehearsal's writes, and applies the source's since then. Stop the test's clients first, or they will write to the new primary",
       },
     ];
   if (isWriting || !isSourceAnswering) return [];
@@ -190,7 +193,8 @@ function lossWarnings(facts: PromotionFacts, { acceptLoss }: PromotionRequest): 
   // replication ended.
   const count = unapplied(facts);
   const areOtherTenants = facts.lost === 0 && facts.missed !== 0;
-  if (count > 0 && !areOtherTenants) {
+  // --standby-only records entry 0 if the position is unknown.
+  if (count > 0 && !areOtherTenants && endedAt !== 0) {
     found.push({
       text: `entries ${(endedAt ?? committed) + 1} to ${received} were received but not applied: they are not known to be committed, or arrived after replication ended`,
     });

@@ -20,7 +20,7 @@ import type { Controller } from './controller.ts';
 import type { WaitingPromotion } from './waiting-promotion.ts';
 
 const DISCARDS =
-  "a failover first saves and discards the rehearsal's writes, and applies the source's since then";
+  "a failover first saves and discards the rehearsal's writes, and applies the source's since then. Stop the test's clients first, or they will write to the new primary";
 
 interface Planned extends CheckedUndo {
   readonly promotion: PromotionToUndo;

@@ -189,6 +189,8 @@ export interface PromotionFacts {
    * entry.
    */
   readonly isConsistent: boolean;
+  /** True if an undo is incomplete, and the local data is enough to finish it. */
+  readonly canFinishUndo?: boolean;
   /** The work needed to raise the destination's revision above the source's; undefined = not estimated. */
   readonly work?: RevisionWork | undefined;
   /** Set after replication has ended: true if the revision is being raised or has been. */

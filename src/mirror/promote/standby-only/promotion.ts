@@ -325,10 +325,12 @@ export class StandbyOnlyPromotion {
     // Wrapping the record has already invalidated the delayed transactions that these guard against.
     await data.restorer.clear();
     const { selection: keys } = new LeaseScope(data.filter, checkpoint);
+    await this.#readiness.readRevision(client, signal);
+    const openRevision = this.#readiness.facts.destinationRevision;
     // With the leases marked as settled, an instance that returns has nothing left to do.
     const open = {
       ...checkpoint,
-      opening: { ...opening, keys, openMs: Date.now(), areLeasesSettled: true },
+      opening: { ...opening, keys, openMs: Date.now(), openRevision, areLeasesSettled: true },
     };
     await this.#retry(
       'open the destination to clients',

@@ -66,7 +66,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
     .concat(status.rehearsal?.failover_warning ?? []);
   const delay =
     situation === 'rehearsing'
-      ? "It would first discard the rehearsal's writes, and apply the primary's since then."
+      ? "It would first discard the rehearsal's writes, and apply the primary's since then. Stop the test's clients before that."
       : isUnmet('lag') &&
         lag.entries > 0 &&
         positions.confirmed > 0 &&
