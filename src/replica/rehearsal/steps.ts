@@ -1,5 +1,5 @@
 import { rm } from 'node:fs/promises';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
@@ -84,6 +84,8 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   #fenced: FencedMember | undefined;
   #saved: SavedChanges | undefined;
   #unsaved: string | undefined;
+  /** Why a failover has no login. A later attempt, behind the fence, would only report "no leader". */
+  #loginFailure: string | undefined;
   #warning: string | undefined;
   #revision: number | undefined;
   #objection: Objection | undefined;
@@ -297,6 +299,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     const logIn = (): Promise<MemberClients> =>
       logInAtDestination(this.#context, options).catch((error: unknown) => {
         if (!this.#isFailover) throw error;
+        this.#loginFailure = errorText(error);
         return MemberClients.openUnchecked(this.#context, options);
       });
     await this.#cluster.logIn(logIn, signal);
@@ -349,7 +352,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
         ? await saveRehearsal(options, () => this.#isFailover)
         : await saveChanges(options);
     this.#saved = 'unsaved' in outcome ? undefined : outcome;
-    this.#unsaved = 'unsaved' in outcome ? outcome.unsaved : undefined;
+    this.#unsaved = 'unsaved' in outcome ? (this.#loginFailure ?? outcome.unsaved) : undefined;
   }
 
   async #shrink(signal: AbortSignal): Promise<void> {
