@@ -3,6 +3,7 @@
 
 import { execFile } from 'node:child_process';
 import { rmSync } from 'node:fs';
+import { setTimeout } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
@@ -89,6 +90,41 @@ longTest.for(['--source=raft', '--source=watch', '--mode=replica'])(
     if (flag !== '--mode=replica')
       expect(await command(UNDO, 3)).toMatch(/--accept-loss.*--on-nonempty=prune/);
   },
+);
+
+// A restarted member of 3.5 forgets the extension, so that only the keepalives count.
+longTest(
+  "a replica's leases survive the loss of each member in turn",
+  async () => {
+    const cluster = { programs: await binariesFor('3.5'), size: 3 };
+    await using pair = await startPair(['--mode=replica', '--source-user=root:pw'], 1, cluster);
+    const { source, standby, syncer, command } = pair;
+    await run(source, 'user add root:pw', 'auth enable');
+    source.ctlFlags = standby.ctlFlags = ['--user=root:pw'];
+    const auth = { username: 'root', password: 'pw' };
+    using _ = await Providers.register(source, { count: 1, ttl: TTL, auth });
+    syncer.start();
+    await syncer.caughtUp();
+    await command(REHEARSE);
+    await syncer.until(({ rehearsal }) => rehearsal?.leases?.kept === 1);
+    for (const member of standby.members) {
+      await member.stop();
+      member.start();
+      await standby.ready();
+    }
+    for (const member of standby.members) {
+      member.signal('SIGSTOP');
+      await setTimeout((TTL + 2) * 1_000);
+      member.signal('SIGCONT');
+      await standby.ready();
+    }
+    expect(await keysAt(standby), syncer.output).toEqual(['svc/0']);
+
+    await standby.etcdctl(['user', 'passwd', 'root', '--interactive=false'], 'other\n');
+    await Promise.all(source.members.map(member => member.stop('SIGKILL')));
+    expect(await command(['promote', '--accept-loss'])).toMatch(/not saved.*authentication failed/);
+  },
+  280_000,
 );
 
 for (const [mode, version] of [

@@ -105,6 +105,14 @@ export class EtcdClient extends EtcdConnection {
     return client;
   }
 
+  /**
+   * Returns a client that starts with this one's endpoint and token, and fails over among
+   * `endpoints`. The caller has verified that they lead to the same cluster.
+   */
+  withEndpoints(endpoints: readonly string[]): EtcdClient {
+    return new EtcdClient(this.optionsWith({ endpoints }));
+  }
+
   override close(): void {
     this.#bulk?.close();
     super.close();

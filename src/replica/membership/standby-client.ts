@@ -10,7 +10,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { PeerHttp } from '../../transport/peer-http.ts';
 import { discoverStandby } from '../cluster/standby-cluster.ts';
-import { ClientPorts, tryEachPort } from '../peer/client-ports.ts';
+import { ClientPorts, tryEachPort, urlsLike } from '../peer/client-ports.ts';
 import { maySendSourceLogin, withStandbyPeers } from './locate-standby.ts';
 
 export interface DestinationAccess extends Disposable {
@@ -19,7 +19,7 @@ export interface DestinationAccess extends Disposable {
 
 /**
  * Connects to the standby's client API with the source's login, so that `check` and `probe` need only
- * the configuration of `run`.
+ * the configuration of `run`. The client fails over among the members that respond now.
  */
 export async function openStandbyClient(context: Context): Promise<DestinationAccess> {
   const { config, logger } = await withStandbyPeers(context);
@@ -42,9 +42,10 @@ export async function openStandbyClient(context: Context): Promise<DestinationAc
     const ports = new ClientPorts(context, { members, http, peerTls });
     opened.push(ports);
     const readable = utf8ToByteString(config.checkpointPrefix);
-    const client = await tryEachPort((await ports.find()).flat(), async (trial, port) => {
+    const found = await ports.findResponding();
+    const client = await tryEachPort(found, async (trial, port) => {
       await readHeader(trial, readable);
-      return port.connect();
+      return trial.withEndpoints(urlsLike(port, found));
     });
     opened.unshift(client);
     return { client, [Symbol.dispose]: close };

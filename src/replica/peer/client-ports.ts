@@ -5,6 +5,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { firstAnswering } from '../../base/net/paths.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { hasTlsFiles } from '../../base/tls/tls-files.ts';
+import { mostSettled } from '../../base/util/most-settled.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
@@ -28,6 +29,7 @@ export interface ClientPortsOptions {
 
 /** A client port that has been verified to belong to the expected member. */
 export interface ClientPort {
+  readonly url: string;
   readonly metrics: () => Promise<MemberMetrics>;
   readonly get: (path: string, signal: AbortSignal) => Promise<IncomingMessage>;
   readonly json: (path: string, signal: AbortSignal) => Promise<unknown>;
@@ -64,11 +66,16 @@ export class ClientPorts implements Disposable {
    */
   async find(): Promise<readonly (readonly ClientPort[])[]> {
     const findOrNone = (member: Member): Promise<readonly ClientPort[]> =>
-      this.findFor(member).catch((error: unknown) => {
-        this.#context.logger.info({ reason: errorText(error) }, 'client port is unreachable');
-        return [];
-      });
+      this.findFor(member).catch((error: unknown) => this.#noPorts(error));
     return await Promise.all(this.#options.members.map(findOrNone));
+  }
+
+  /** Returns all members' usable ports, but does not wait for a minority that hangs. */
+  async findResponding(): Promise<readonly ClientPort[]> {
+    const finding = this.#options.members.map(member => this.findFor(member));
+    return (await mostSettled(finding, STRAGGLER_MS)).flatMap(result =>
+      result.status === 'fulfilled' ? result.value : this.#noPorts(result.reason),
+    );
   }
 
   /** Returns a member's usable ports, or throws with the reason why it has none. */
@@ -100,6 +107,11 @@ export class ClientPorts implements Disposable {
     for (const tls of this.#opened) tls.close();
   }
 
+  #noPorts(error: unknown): readonly ClientPort[] {
+    this.#context.logger.info({ reason: errorText(error) }, 'client port is unreachable');
+    return [];
+  }
+
   async #openClientTls(): Promise<readonly TlsSource[]> {
     const { config, logger } = this.#context;
     const dest = tlsFilesOf('dest', config);
@@ -117,6 +129,7 @@ export class ClientPorts implements Disposable {
     // the password.
     if ((await metrics()).memberId !== id) throw new Error(`${url} leads to another server`);
     return {
+      url,
       metrics,
       get: (path, signal) => openStream(url, { path, tls, signal }).catch(fail),
       json: (path, signal) => call(url, { path, tls, signal }).catch(fail),
@@ -187,6 +200,12 @@ export async function tryEachPort<T>(
     }
   }
   throw failure;
+}
+
+/** Returns the URLs to which a client of `port` may take its login: never from TLS to clear text. */
+export function urlsLike(port: ClientPort, ports: readonly ClientPort[]): string[] {
+  const urls = new Set([port, ...ports].map(({ url }) => url));
+  return [...urls].filter(url => isSecure(url) === isSecure(port.url));
 }
 
 export interface RootConnection {
