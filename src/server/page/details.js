@@ -293,7 +293,7 @@ function rehearsalRows(rehearsal) {
   const when = ended_at === undefined ? 'in progress since' : 'last at';
   const result =
     failover_seconds === undefined
-      ? 'interrupted before the standby was ready for clients'
+      ? 'not timed, because its start was interrupted or its record was lost'
       : `making the standby writable took ${seconds(failover_seconds)}`;
   return [['rehearsal', `${when} ${started_at}; ${result}`]];
 }

@@ -45,6 +45,14 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     expect(overview?.standby_data.text).toBe("As of the rehearsal's start");
   });
 
+  test("only a mirror's untimed rehearsal is unfinished", () => {
+    const { status, now } = recorded(mode, 'rehearsing', ({ rehearsal }) => ({
+      rehearsal: { ...rehearsal!, failover_seconds: undefined },
+    }));
+    const { detail } = new VerdictTracker().verdictOf(status, now);
+    expect(detail).toContain(mode === 'mirror' ? 'not ready' : 'is writable');
+  });
+
   test('a blocker during a rehearsal makes the verdict bad', () => {
     const { status, now } = recorded(mode, 'rehearsing', () => ({
       failover: { answer: 'no', reason: 'the standby has a learner' },
@@ -239,6 +247,20 @@ test.each([
     caught_up_at,
   }));
   expect(status.overview?.standby_data.detail.includes(caught_up_at)).toBe(isDated);
+});
+
+test.each([
+  [1_000, { state: 'bad', code: 'SEAT_SLOT_TAKEN' }],
+  [60_000, { state: 'warning' }],
+])('an undo whose learner was refused %d ms ago', (agoMs, expected) => {
+  const { status, now } = recorded('replica', 'rehearsing');
+  const at = new Date(now - agoMs).toISOString();
+  const undoing: Status = {
+    ...status,
+    undo: { step: 'seeding', started_at: at },
+    last_errors: [{ at, code: 'SEAT_SLOT_TAKEN', message: 'too many learners' }],
+  };
+  expect(new VerdictTracker().verdictOf(undoing, now)).toMatchObject(expected);
 });
 
 test("an outdated instance shows the guard's refusal", () => {

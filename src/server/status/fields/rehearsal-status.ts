@@ -7,7 +7,7 @@ import type { SavedData } from './switchover-status.ts';
 export interface RehearsalStatus {
   /** ISO 8601. */
   readonly started_at: string;
-  /** How long clients would have waited. Absent if it was interrupted before they could switch. */
+  /** How long clients would have waited. Absent if the start was interrupted, or its record lost. */
   readonly failover_seconds?: number | undefined;
   /** Absent while it is in progress. */
   readonly ended_at?: string | undefined;
@@ -68,7 +68,7 @@ export function describeRehearsal(rehearsal: RehearsalStatus): string {
   const { started_at, failover_seconds: seconds, ended_at } = rehearsal;
   const result =
     seconds === undefined
-      ? 'interrupted before the standby was ready for clients'
+      ? 'not timed, because its start was interrupted or its record was lost'
       : `making the standby writable took ${formatSeconds(seconds)}`;
   const { kept, lost } = rehearsal.leases ?? {};
   const leases = kept ? `; keeping ${formatCountOf(kept, 'lease')} of the source alive` : '';

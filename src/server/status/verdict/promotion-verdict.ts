@@ -11,6 +11,9 @@ import type { Status } from '../status.ts';
 import { describeFailbackStep } from '../text/failback-text.ts';
 import { ROLLBACK_SUSPENDED } from '../text/switchover-text.ts';
 
+/** A refusal of the learner that still applies recurs within this time. */
+const LEARNER_RETRY_MS = 30_000;
+
 /* The verdicts from the start of a promotion to the end of its failback. */
 
 export function assessPromoting({ promotion, replica }: Status): Assessment {
@@ -81,8 +84,9 @@ export function assessRehearsal(
       detail: `${capitalize(leaseProblem)}. ${text}.`,
       action: 'Repair that, or end the rehearsal with `etcd-syncer promote --undo`.',
     };
+  // A replica records a rehearsal only once the standby is writable, but may not have timed it.
   const state =
-    failover_seconds === undefined
+    failover_seconds === undefined && status.mode !== 'replica'
       ? 'Its failover was interrupted, so the standby is not ready for clients'
       : 'The standby is writable, and is not being updated';
   return {
@@ -97,11 +101,25 @@ export function assessRehearsal(
   };
 }
 
+/** Seeding begins only once the instance has a learner. */
+function findLearnerError({ undo, last_errors }: Status, nowMs: number): string | undefined {
+  if (undo?.step !== 'seeding') return undefined;
+  const fromMs = Math.max(Date.parse(undo.started_at), nowMs - LEARNER_RETRY_MS);
+  return last_errors.findLast(
+    ({ at, code }) => code.startsWith('SEAT_') && Date.parse(at) >= fromMs,
+  )?.message;
+}
+
 /** Returns undefined unless replica mode is undoing a promotion. */
-export function assessUndo(status: Status): Assessment | undefined {
+export function assessUndo(status: Status, nowMs: number): Assessment | undefined {
   const { undo } = status;
   if (undo === undefined || !isUndoing(status)) return undefined;
   const detail = `${capitalize(describeUndoStep(undo))}.`;
+  const refusal = undo.interrupted ? undefined : findLearnerError(status, nowMs);
+  if (refusal !== undefined) {
+    const text = `The undo is waiting for a learner, and the standby has no leader: ${refusal}`;
+    return { kind: 'undo blocked', state: 'bad', side: 'source', text, detail };
+  }
   if (!undo.interrupted)
     return { kind: 'undo', state: 'warning', text: 'The promotion is being undone', detail };
   return {

@@ -157,7 +157,7 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   if (phase === 'bootstrapping') return assessBootstrap(status.bootstrap);
   if (phase === 'stopped') return assessStopped(status);
   const notStandby =
-    assessUndo(status) ?? assessAdoption(status, nowMs) ?? assessIndependent(status, nowMs);
+    assessUndo(status, nowMs) ?? assessAdoption(status, nowMs) ?? assessIndependent(status, nowMs);
   if (notStandby !== undefined) return notStandby;
   if (phase === 'standby' && isRehearsalOpen(status) && status.ha?.standby?.warm)
     return assessRehearsal(status, undefined, nowMs);
