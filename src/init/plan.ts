@@ -8,6 +8,7 @@ import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { requireCompatibleVersions } from '../replica/cluster/versions.ts';
 import type { Identity } from './certificates.ts';
+import { usualPeerHost } from '../replica/membership/locate-standby.ts';
 import { chooseEndpoints, isLoopback, isSecure, type Reach } from './endpoints.ts';
 import { missingPki, missingUser, type Settings, SIDE_NAMES, SIDES } from './request.ts';
 
@@ -89,7 +90,9 @@ export function plan(facts: Facts): Plan {
   const main = [{ reason, settings }, ...SIDES.map(side => describeCluster(side, facts))];
   const choices = [
     ...main,
-    ...(isReplica ? [] : [...chooseDestinationLogin(facts), ...chooseLimits(facts)]),
+    ...(isReplica
+      ? chooseStandbyPeers(facts)
+      : [...chooseDestinationLogin(facts), ...chooseLimits(facts)]),
     ...(hasLearner ? chooseLearner(facts, isReplica) : []),
     chooseHistory(hasLearner),
     chooseChecks(facts, isReplica),
@@ -219,6 +222,16 @@ function findReplicaObstacle({ config, given, source, dest }: Facts): string | u
   } catch (error) {
     return `replica mode does not support these versions: ${toSyncerError(error).message}`;
   }
+}
+
+/** A new data directory finds a standby without a leader, where no login works. */
+function chooseStandbyPeers({ source, dest, config }: Facts): Choice[] {
+  const standbyPeers = peerUrlsOf(dest);
+  const hosts = standbyPeers.map(url => new URL(url).host);
+  const isUsual = config.destEndpoints.some(url => hosts.includes(usualPeerHost(url) ?? ''));
+  if (!source.hasAuth || isUsual || standbyPeers.length === 0) return [];
+  const reason = 'With authentication, a new data directory needs these to find the standby.';
+  return [{ reason, settings: { standbyPeers } }];
 }
 
 function describeCluster(side: Side, facts: Facts): Choice {

@@ -82,6 +82,16 @@ test('plain clusters get a learner in mirror mode, a history and scheduled check
   });
 });
 
+test.each([
+  [true, 7001, ['http://10.1.0.1:7001']],
+  [true, 2380, undefined],
+  [false, 7001, undefined],
+])("with auth %s, a replica's peer port %d is written as %j", (hasAuth, port, expected) => {
+  const members = [{ clientUrls: ['http://10.1.0.1:2379'], peerUrls: [`http://10.1.0.1:${port}`] }];
+  const file = fileOf({ given: { mode: 'replica' }, source: { hasAuth }, dest: { members } });
+  expect(file['standby-peers']).toEqual(expected);
+});
+
 describe('the source and the mode', () => {
   const managed = { contents: { ...KUBERNETES.contents, manager: 'k3s' } };
   const local = { members: [{ peerUrls: ['http://localhost:2380'], clientUrls: [] }] };

@@ -73,6 +73,12 @@ export function maySendSourceLogin(config: Config): boolean {
   return usesTls('dest') || !usesTls('source');
 }
 
+/** Returns the host and the peer port that by convention go with a client endpoint, if any. */
+export function usualPeerHost(endpoint: string): string | undefined {
+  if (!endpoint.endsWith('379')) return undefined;
+  return new URL(urlOf(endpoint)).host.replace(/379$/, '380');
+}
+
 function isSecure(url: string): boolean {
   return url.startsWith('https:');
 }
@@ -126,11 +132,11 @@ async function listAtUsualPeerPort(
   { config, logger }: Context,
   endpoint: string,
 ): Promise<ClusterView | undefined> {
-  if (!endpoint.endsWith('379')) return undefined;
+  const host = usualPeerHost(endpoint);
+  if (host === undefined) return undefined;
   const files = standbyFilesOf(config);
   const usesTls = files.ca !== undefined || standbyAdvertiseUrls(config)[0]?.startsWith('https:');
-  const { host } = new URL(urlOf(endpoint));
-  const url = `${usesTls ? 'https' : 'http'}://${host.replace(/379$/, '380')}`;
+  const url = `${usesTls ? 'https' : 'http'}://${host}`;
   using peers = await openPeerClient(files, logger);
   try {
     const view = await fetchMembers(peers.http, url);
