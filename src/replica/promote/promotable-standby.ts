@@ -455,9 +455,11 @@ export class PromotableStandby implements Promotable {
     logger.info({ revision, count }, 'skipping revisions that the source may have issued');
     const key = Buffer.from(`${config.checkpointPrefix}revision`);
     const { ending } = this;
-    const marks = ending?.kind === 'rehearsal' ? this.#markRehearsal(ending, revision) : [];
-    const from = revision + Number(marks.length > 0);
+    const isRehearsal = ending?.kind === 'rehearsal';
+    // The mark takes one revision.
+    const from = revision + Number(isRehearsal);
     this.#skippedTo = from + count;
+    const marks = isRehearsal ? this.#markRehearsal(ending, revision) : [];
     return [...marks, ...skipRevisions({ count, revision: from, key, ...this.#alarms })];
   }
 
@@ -469,6 +471,7 @@ export class PromotableStandby implements Promotable {
       source: this.clusterId,
       standby: cluster.clusterId,
       commonRevision,
+      openRevision: this.#skippedTo,
       virtualUrls: cluster.virtual.flatMap(({ peerUrls }) => peerUrls),
     });
     const put = putAsRoot(promotionKeyOf(this.#context.config), value, this.#alarms.requestId());

@@ -20,6 +20,8 @@ const RECORD = z.object({
   promotedAt: z.iso.datetime(),
   /** See `StandbyOnlyMark`. */
   commonRevision: NATURAL,
+  /** In a rehearsal, the last skipped revision. No client has written up to it. */
+  openRevision: NATURAL.optional(),
   virtualUrls: z.array(URL_TEXT).max(64),
 });
 
@@ -32,13 +34,13 @@ export function promotionKeyOf({ checkpointPrefix }: Config): Buffer {
 }
 
 export function encodePromotionKey(key: PromotionKey): string {
-  const { source, standby, commonRevision, virtualUrls } = key;
+  const { source, standby, commonRevision, openRevision, virtualUrls } = key;
   const [format, promotedAt] =
     key.kind === 'rehearsal'
       ? [FORMAT_OF_REHEARSAL, new Date(key.startedMs).toISOString()]
       : [FORMAT, key.promotedAt];
   return JSON.stringify(
-    { format, source, standby, promotedAt, commonRevision, virtualUrls },
+    { format, source, standby, promotedAt, commonRevision, openRevision, virtualUrls },
     hexIds,
   );
 }

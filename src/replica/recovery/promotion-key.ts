@@ -46,7 +46,7 @@ export async function importPromotionKey(
 ): Promise<boolean> {
   const record = await readPromotionKey(context, options);
   if (record?.source !== source) return false;
-  const { standby, commonRevision, virtualUrls } = record;
+  const { standby, commonRevision, openRevision, virtualUrls } = record;
   const path = context.config.dataDir.standby;
   const isKnown = (await readRecordedClusters(path))?.standby === standby;
   const known = isKnown ? await readRecordSummary(path) : undefined;
@@ -64,6 +64,7 @@ export async function importPromotionKey(
     ...(commonRevision > 0 && {
       commonRevision: Math.max(0, commonRevision - (stored.uncommittedEntries ?? 0)),
     }),
+    openRevision,
     ...stored,
   }));
   return true;
