@@ -35,6 +35,7 @@ import { OwnData } from './own-data.ts';
 import { createSnapshotFolder, StandbyPreparation } from './prepare-standby.ts';
 import { confirmedSource, notStandby, served } from './refusals.ts';
 import { removeVirtualMembers, type Successor } from './remove-virtual.ts';
+import { warnOfRunningInstance } from './running-instance.ts';
 import { findListener, hasLeader, type Survey, settle, surveyCluster } from './survey.ts';
 import { takeLead } from './take-lead.ts';
 
@@ -77,6 +78,8 @@ export class ReplicaStandbyPromotion {
   #ownData: OwnData | undefined;
   /** True once the standby is known to have had clients of its own. */
   #hasOwnData = false;
+  /** Points out a promotion without loss. Unlike the other warnings, it outlasts a refusal. */
+  #alternative: string | undefined;
   #isReleasing = false;
   /** False once this process is known to have written an open primary record. */
   #mayBeClosed = true;
@@ -113,7 +116,7 @@ export class ReplicaStandbyPromotion {
       client_urls: this.#survey?.real.flatMap(({ clientUrls }) => clientUrls),
       ready: true,
       hindrances: [],
-      warnings: [...this.#warnings].map(text => ({ text })),
+      warnings: [...this.#warnings].concat(this.#alternative ?? []).map(text => ({ text })),
       source_answers: false,
       // The standby does not know the source's positions.
       ...{ received: 0, committed: 0, confirmed: 0, unapplied: 0 },
@@ -270,8 +273,10 @@ export class ReplicaStandbyPromotion {
       this.#source = key.source;
       this.#revision = key.commonRevision;
       this.#requireNamedSource();
-      if (key.kind === 'rehearsal') return await this.#promoteOwnData(survey, signal);
-      return await this.#release(survey, signal);
+      if (key.kind === 'promotion') return await this.#release(survey, signal);
+      if (this.#request.dryRun || !this.#options.acceptIncomplete)
+        this.#alternative = await warnOfRunningInstance(key, signal);
+      return await this.#promoteOwnData(survey, signal);
     }
     this.#awaitStableLists('the members list too few virtual members');
     if (isFree && this.#source === 0n) {

@@ -101,7 +101,8 @@ export async function findListener(
   );
 }
 
-async function firstWithin<T>(
+/** Returns the first success, or undefined if there is none soon. */
+export async function firstWithin<T>(
   probes: readonly Promise<T>[],
   signal: AbortSignal,
 ): Promise<T | undefined> {

@@ -183,7 +183,8 @@ longTest('a new data directory continues the rehearsal', async () => {
   rmSync(pair.syncer.dataDir, { recursive: true });
   pair.syncer.start();
   await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-  await succeed(pair, 'promote', '--undo', '--yes');
+  expect((await pair.syncer.status()).verdict?.detail).toContain('The standby is writable');
+  expect(await succeed(pair, 'promote', '--undo', '--yes')).not.toContain('had compacted');
   await pair.untilEqual();
 });
 
@@ -232,10 +233,15 @@ longTest("--standby-only promotes a rehearsal's data only with --accept-incomple
   await rehearse(pair);
   await pair.syncer.until(({ rehearsal }) => rehearsal?.leases?.kept === 1);
   expect(await remaining()).toBeGreaterThan(200);
-  await pair.syncer.kill();
   const peers = `--standby-peers=${pair.members[0]?.peerUrl}`;
   const args = ['promote', '--accept-loss', '--standby-only', '--mode=replica', peers];
-  expect((await command(pair, ...args)).output).toContain('add --accept-incomplete');
+  const running = 'seems to be running';
+  expect((await command(pair, ...args)).output).toContain(running);
+  expect(await succeed(pair, ...args, '--accept-incomplete', '--dry-run')).toContain(running);
+  await pair.syncer.kill();
+  const { output: refusal } = await command(pair, ...args);
+  expect(refusal).toContain('add --accept-incomplete');
+  expect(refusal).not.toContain(running);
   expect(await succeed(pair, ...args, '--accept-incomplete')).not.toContain('last keepalive');
   expect(await remaining()).toBeLessThanOrEqual(200);
   expect(await pair.ctl(['lease', 'keep-alive', '--once', lease])).toContain('TTL(200)');
