@@ -206,6 +206,7 @@ describe('after the test has wrecked the standby', () => {
       expect(await readContents(standby.endpoints)).toEqual(expected);
       if (args === FAIL_OVER) return;
       expect(output).toMatch(/Restart its readers.*Saved 1 change.*--confirm-cleanup/s);
+      expect(await standby.etcdctl(['get', '--prefix', '__etcd_syncer__/'])).toContain('peer_urls');
       await syncer.kill();
       syncer.start();
       await run(source, 'put app/later source');
