@@ -19,6 +19,11 @@ const MAX_WAITING = 16;
  */
 const CHECKPOINT_TIMEOUT_MS = 5_000;
 
+interface LogEnd {
+  readonly last: number;
+  readonly tail: readonly Entry[];
+}
+
 export interface FirstAppendsOptions {
   readonly learner: Learner;
   readonly log: SegmentedLog;
@@ -88,7 +93,7 @@ export class FirstAppends {
   async #compareAndDeliver(): Promise<void> {
     const { learner, log, deliver, onFailed } = this.#options;
     try {
-      const end = await this.#readTail();
+      const end = await this.#readTailDespiteTrims();
       const messages = this.#waiting;
       this.#waiting = [];
       for (const message of messages) {
@@ -104,12 +109,25 @@ export class FirstAppends {
     }
   }
 
+  /** While a backlog is being applied, its segments can be removed in the middle of the read. */
+  async #readTailDespiteTrims(): Promise<LogEnd> {
+    const { log } = this.#options;
+    for (;;) {
+      const baseIndex = log.base.index;
+      try {
+        return await this.#readTail();
+      } catch (error) {
+        if (log.base.index === baseIndex) throw error;
+      }
+    }
+  }
+
   /**
    * Reads the log from the last committed entry that has a request ID, which is unique across
    * clusters. If the log has none, falls back to the one in the destination's checkpoint. `tail` is
    * empty if there is neither.
    */
-  async #readTail(): Promise<{ readonly last: number; readonly tail: readonly Entry[] }> {
+  async #readTail(): Promise<LogEnd> {
     const { learner, log } = this.#options;
     const { commit } = learner;
     const last = log.lastIndex;
