@@ -101,7 +101,11 @@ async function runUndo(flags: UndoFlags, given: Selection, input: HistoryInput):
     blindSpot: plan.blindSpot ?? lag,
     unsearched: [
       ...(selection.revisions ? [] : describeUnsearched(timelines, given, selection.times?.from)),
-      ...(isOpen && lag ? [`${lag}, so later writes were not searched`] : []),
+      ...(isOpen && lag
+        ? [
+            `${lag}, so later writes were not searched: list them with \`etcd-syncer history --from-cluster\`, and undo them with --revisions`,
+          ]
+        : []),
     ],
     actions,
     endedLeases: undo.endedLeases.size,

@@ -55,6 +55,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
   // A revision of 0 means that it is not known.
   const revision = status.revision === 0 ? '' : ` (source revision ${status.revision})`;
   const hasRevisions = status.revision > 0 && status.destination_revision > 0;
+  const backlog = status.dry_run && status.confirmed > 0 && status.committed > status.confirmed;
   const positions: readonly Row[] = [
     ['source', `cluster ${status.cluster_id}, ${sourceText(status)}`],
     ['destination', destinationText(status)],
@@ -66,6 +67,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
         ? 'not known until the standby has a leader'
         : `${status.confirmed}, at the destination${revision}`,
     ],
+    ['backlog', backlog ? `up to ${status.committed}, which is applied first` : undefined],
     [
       'not applied',
       status.unapplied === 0

@@ -488,7 +488,7 @@ export class MirrorPromotion {
     });
     await this.#prepareForClients(replication, leases, retired, signal);
     const { text, missed, lost } = await retired();
-    this.#retireText = text;
+    if (!rehearsal || config.source === 'raft') this.#retireText = text;
     this.#readiness.record({ missed, lost });
     await this.#readiness.readRevision(client, signal);
     this.#restoredLeases = leases.restored;
