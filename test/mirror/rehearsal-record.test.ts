@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
+import { successorOf } from '../../src/base/model/learner-successor.ts';
 import type { Checkpoint, RehearsalCheckpoint } from '../../src/checkpoint/types.ts';
-import { successorOf } from '../../src/learner/membership/successor.ts';
 import {
   LOCAL_REHEARSAL_FORMAT,
   type LocalRehearsal,

@@ -1,9 +1,9 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { isSuccessor } from '../../base/model/learner-successor.ts';
 import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { hasUrl } from './source-members.ts';
-import { isSuccessor } from './successor.ts';
 
 /*
  * Under --ha, the instances of a pair take turns at running a single learner. The learner record, a

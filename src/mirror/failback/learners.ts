@@ -1,10 +1,10 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { isSuccessor } from '../../base/model/learner-successor.ts';
 import type { Config } from '../../config/options.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
-import { isSuccessor } from '../../learner/membership/successor.ts';
 import { learnerRecordKey } from '../ha/leader-key.ts';
 import { readLearnerRecord } from '../ha/learner-record.ts';
 

@@ -4,6 +4,7 @@ import {
   fromByteString,
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
+import { isSuccessor } from '../../base/model/learner-successor.ts';
 import { decodeJson } from '../../base/util/stored-json.ts';
 import { checkpointKey, tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing } from '../../checkpoint/opening.ts';
@@ -17,7 +18,6 @@ import {
   writePutOp,
   writeValueCompare,
 } from '../../etcd/wire/txn-encode.ts';
-import { isSuccessor } from '../../learner/membership/successor.ts';
 import {
   type InstanceIdentity,
   lastLeaderKey,

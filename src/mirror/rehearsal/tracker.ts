@@ -1,12 +1,12 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { isSuccessor } from '../../base/model/learner-successor.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isSuccessor } from '../../learner/membership/successor.ts';
 import type { RehearsalStatus } from '../../server/status/fields/rehearsal-status.ts';
 import { MIN_BALLAST_BYTES } from '../../storage/data-dir/ballast.ts';
 import { type LocalRehearsal, localRehearsal } from './local-record.ts';

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { Member } from '../../../src/base/model/changes.ts';
+import { successorOf } from '../../../src/base/model/learner-successor.ts';
 import { MemberMetrics } from '../../../src/etcd/client/member-metrics.ts';
 import { planLearner } from '../../../src/learner/membership/learner-plan.ts';
-import { successorOf } from '../../../src/learner/membership/successor.ts';
 import {
   findReplaceable,
   isInUse,

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Member } from '../../../base/model/changes.ts';
+import { successorOf } from '../../../base/model/learner-successor.ts';
 import { pause, withTimeout } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { retry } from '../../../base/util/retry.ts';
@@ -18,7 +19,6 @@ import {
   ownMember,
   removeMember,
 } from '../../../learner/membership/source-members.ts';
-import { successorOf } from '../../../learner/membership/successor.ts';
 import type { LearnerRecord } from '../../../mirror/ha/learner-record.ts';
 import type { LearnerReplacement } from '../../../mirror/source/driver.ts';
 import { formatId } from '../../../transport/peer-http.ts';

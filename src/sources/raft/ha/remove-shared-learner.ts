@@ -1,9 +1,9 @@
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
+import { isSuccessor } from '../../../base/model/learner-successor.ts';
 import { destinationCluster, sourceCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
 import { removeLearner } from '../../../learner/membership/remove-learner.ts';
 import { listMembers } from '../../../learner/membership/source-members.ts';
-import { isSuccessor } from '../../../learner/membership/successor.ts';
 import { leaderKey, learnerRecordKey, readLeader } from '../../../mirror/ha/leader-key.ts';
 import { readLearnerRecord } from '../../../mirror/ha/learner-record.ts';
 
