@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { successorOf } from '../../src/base/model/learner-successor.ts';
+import { successorOf } from '../../src/base/util/successor-id.ts';
 import type { Checkpoint, RehearsalCheckpoint } from '../../src/checkpoint/types.ts';
 import {
   LOCAL_REHEARSAL_FORMAT,

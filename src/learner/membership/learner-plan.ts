@@ -1,8 +1,8 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
-import { isSuccessor } from '../../base/model/learner-successor.ts';
 import type { Position } from '../../base/model/position.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
+import { isSuccessor } from '../../base/util/successor-id.ts';
 import { hasUrl } from './source-members.ts';
 
 /*

@@ -1,5 +1,5 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { isSuccessor } from '../../base/model/learner-successor.ts';
+import { isSuccessor } from '../../base/util/successor-id.ts';
 import type { Config } from '../../config/options.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';

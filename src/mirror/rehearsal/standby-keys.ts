@@ -4,8 +4,8 @@ import {
   fromByteString,
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
-import { isSuccessor } from '../../base/model/learner-successor.ts';
 import { decodeJson } from '../../base/util/stored-json.ts';
+import { isSuccessor } from '../../base/util/successor-id.ts';
 import { checkpointKey, tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing } from '../../checkpoint/opening.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';

@@ -1,8 +1,8 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
-import { isSuccessor } from '../../base/model/learner-successor.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import { isSuccessor } from '../../base/util/successor-id.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { ModeContext } from '../../server/mode.ts';

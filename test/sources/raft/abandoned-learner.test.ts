@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Member } from '../../../src/base/model/changes.ts';
-import { successorOf } from '../../../src/base/model/learner-successor.ts';
+import { successorOf } from '../../../src/base/util/successor-id.ts';
 import { MemberMetrics } from '../../../src/etcd/client/member-metrics.ts';
 import { planLearner } from '../../../src/learner/membership/learner-plan.ts';
 import {

@@ -1,9 +1,9 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { Member } from '../../../base/model/changes.ts';
-import { successorOf } from '../../../base/model/learner-successor.ts';
 import { pause, withTimeout } from '../../../base/util/pause.ts';
 import { required } from '../../../base/util/required.ts';
 import { retry } from '../../../base/util/retry.ts';
+import { successorOf } from '../../../base/util/successor-id.ts';
 import type { Context } from '../../../config/context.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import type { MemberMetrics } from '../../../etcd/client/member-metrics.ts';

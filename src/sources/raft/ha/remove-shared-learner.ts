@@ -1,5 +1,5 @@
 import { utf8ToByteString } from '../../../base/model/bytes.ts';
-import { isSuccessor } from '../../../base/model/learner-successor.ts';
+import { isSuccessor } from '../../../base/util/successor-id.ts';
 import { destinationCluster, sourceCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
 import { removeLearner } from '../../../learner/membership/remove-learner.ts';
