@@ -7,6 +7,7 @@ import { pause, repeat } from '../../base/util/pause.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { revokeLease } from '../../etcd/client/leases.ts';
 import { Renewer } from './renewer.ts';
+import type { InheritedLeasesStatus } from './status.ts';
 
 const POLL_MS = 500;
 /** Each attempt may cost a cluster a login. */
@@ -35,15 +36,6 @@ export interface InheritedLeasesOptions {
   /** True while nothing may be sent to the standby. */
   readonly isSuspended?: () => boolean;
   readonly logger: Logger;
-}
-
-export interface InheritedLeasesStatus {
-  /** How many are being kept alive. */
-  readonly kept: number;
-  /** How many have expired or been revoked at the standby first, if any. */
-  readonly lost?: number | undefined;
-  /** Why they may not follow the source. */
-  readonly problem?: string | undefined;
 }
 
 /**

@@ -1,9 +1,7 @@
 import { isDiskFull, toSyncerError } from '../../base/errors/errors.ts';
 import { pause, repeat } from '../../base/util/pause.ts';
-import type {
-  InheritedLeases,
-  InheritedLeasesStatus,
-} from '../../clusters/inherited-leases/inherited-leases.ts';
+import type { InheritedLeases } from '../../clusters/inherited-leases/inherited-leases.ts';
+import type { InheritedLeasesStatus } from '../../clusters/inherited-leases/status.ts';
 import { isFatal } from '../../learner/ha/passive-errors.ts';
 import { openSource } from '../../learner/membership/source-access.ts';
 import { openLearnerStorage } from '../../learner/storage.ts';

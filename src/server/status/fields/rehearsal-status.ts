@@ -1,6 +1,6 @@
 import type { Configuration } from '../../../base/model/configuration.ts';
 import { formatCountOf, formatSeconds } from '../../../base/util/units.ts';
-import type { InheritedLeasesStatus } from '../../../clusters/inherited-leases/inherited-leases.ts';
+import type { InheritedLeasesStatus } from '../../../clusters/inherited-leases/status.ts';
 import type { SavedData } from './switchover-status.ts';
 
 /** The rehearsal that is in progress, or else the last one. */
