@@ -2,8 +2,41 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { urlToHttpOptions } from 'node:url';
 import { lookup } from '../../base/net/lookup.ts';
+import { openSocket } from '../../server/admin-client.ts';
+import type { Status } from '../../server/status/status.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { formatId } from '../../transport/peer-http.ts';
 import type { RehearsalKey } from '../records/promotion-key.ts';
+import { served } from './refusals.ts';
 import { firstWithin } from './survey.ts';
+
+/** Throws PROMOTE_STANDBY_SERVED. A service that is broken or slow must not block a failover. */
+export async function deferToOwnService(
+  dataDir: DataDir,
+  standby: bigint,
+  signal: AbortSignal,
+): Promise<void> {
+  const ask = async (): Promise<boolean> => {
+    using running = await openSocket(dataDir);
+    const status = await running?.call({ path: '/status?fresh' });
+    return status !== undefined && canFailOverRehearsal(status as Status, standby);
+  };
+  if (await firstWithin([ask()], signal))
+    throw served(
+      `etcd-syncer is running in ${dataDir}, and can fail over with the source's writes`,
+    );
+}
+
+export function canFailOverRehearsal(
+  { phase, destination, failover }: Status,
+  standby: bigint,
+): boolean {
+  return (
+    phase === 'rehearsing' &&
+    destination.cluster_id === formatId(standby) &&
+    failover?.answer === 'yes'
+  );
+}
 
 /**
  * During a rehearsal, a running instance holds the virtual members' ports, but serves nothing there.
@@ -11,6 +44,7 @@ import { firstWithin } from './survey.ts';
  */
 export async function warnOfRunningInstance(
   { virtualUrls }: RehearsalKey,
+  willPromote: boolean,
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const sockets = virtualUrls.map(url => {
@@ -23,10 +57,10 @@ export async function warnOfRunningInstance(
   try {
     const probes = sockets.map((socket, i) => once(socket, 'connect').then(() => virtualUrls[i]));
     const url = await firstWithin(probes, signal);
-    return (
-      url &&
-      `etcd-syncer seems to be running at ${url}. To keep the source's writes that it has received, fail over on its host instead, without --standby-only`
-    );
+    const advice = willPromote
+      ? 'Keep its data directory, which may hold writes of the source that this cluster lacks'
+      : "To keep the source's writes that it has received, fail over on its host instead, without --standby-only";
+    return url && `etcd-syncer seems to be running at ${url}. ${advice}`;
   } finally {
     for (const socket of sockets) socket.destroy();
   }

@@ -35,7 +35,7 @@ import { OwnData } from './own-data.ts';
 import { createSnapshotFolder, StandbyPreparation } from './prepare-standby.ts';
 import { confirmedSource, notStandby, served } from './refusals.ts';
 import { removeVirtualMembers, type Successor } from './remove-virtual.ts';
-import { warnOfRunningInstance } from './running-instance.ts';
+import { deferToOwnService, warnOfRunningInstance } from './running-instance.ts';
 import { findListener, hasLeader, type Survey, settle, surveyCluster } from './survey.ts';
 import { takeLead } from './take-lead.ts';
 
@@ -274,8 +274,8 @@ export class ReplicaStandbyPromotion {
       this.#revision = key.commonRevision;
       this.#requireNamedSource();
       if (key.kind === 'promotion') return await this.#release(survey, signal);
-      if (this.#request.dryRun || !this.#options.acceptIncomplete)
-        this.#alternative = await warnOfRunningInstance(key, signal);
+      const willPromote = !this.#request.dryRun && this.#options.acceptIncomplete === true;
+      this.#alternative = await warnOfRunningInstance(key, willPromote, signal);
       return await this.#promoteOwnData(survey, signal);
     }
     this.#awaitStableLists('the members list too few virtual members');
@@ -309,6 +309,8 @@ export class ReplicaStandbyPromotion {
     const state = STATES[remaining.length > 0 ? 'undoing: fencing' : 'rehearsing'];
     const { acceptIncomplete, clusterId } = this.#options;
     admitIn(state, acceptIncomplete ? STANDBY_AS_IT_IS : STANDBY_ONLY, keepingClusterId(clusterId));
+    if (!this.#hasBegun)
+      await deferToOwnService(this.#context.config.dataDir, survey.ports.clusterId, signal);
     this.#hasOwnData = true;
     this.#warnings.add(`${OWN_WRITES}: restart all clients that cache the source's revisions`);
     const silent = real.filter(member => !responding.includes(member));
