@@ -56,6 +56,9 @@ export function promotionText(status: PromotionStatus, url?: string): string {
   const revision = status.revision === 0 ? '' : ` (source revision ${status.revision})`;
   const hasRevisions = status.revision > 0 && status.destination_revision > 0;
   const backlog = status.dry_run && status.confirmed > 0 && status.committed > status.confirmed;
+  const sourceRevision = backlog
+    ? `at ${status.revision} before the backlog`
+    : `up to ${status.highest_revision}`;
   const positions: readonly Row[] = [
     ['source', `cluster ${status.cluster_id}, ${sourceText(status)}`],
     ['destination', destinationText(status)],
@@ -77,7 +80,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     [
       'revisions',
       hasRevisions
-        ? `source up to ${status.highest_revision}, destination at ${status.destination_revision}`
+        ? `source ${sourceRevision}, destination at ${status.destination_revision}`
         : undefined,
     ],
     ['learner', status.seat],

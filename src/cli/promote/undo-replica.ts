@@ -11,7 +11,7 @@ import { follow, stepPrinter } from '../service/follow.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
-import { followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
+import { AWAITING_SERVICE, followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
 
 /** Planning contacts every member of both clusters, each with a timeout of its own. */
 const PLAN_TIMEOUT_MS = 120_000;
@@ -19,7 +19,7 @@ const POLLING = {
   intervalMs: 100,
   maxOutageMs: 30_000,
   outageText: (reason: string) =>
-    `etcd-syncer stopped responding (${reason}): repeat the command there or, under --ha, at another instance`,
+    `etcd-syncer stopped responding (${reason}): start it again and repeat the command or, under --ha, repeat it at another instance`,
 };
 
 /** Has the running etcd-syncer carry out `promote --undo`. It continues if this command is killed. */
@@ -67,6 +67,7 @@ async function followUndo(
 ): Promise<SaveOutcome> {
   const print = stepPrinter(process.stderr);
   return await follow(running, { ...POLLING, signal }, status => {
+    if (status === undefined) print(AWAITING_SERVICE);
     if (status === undefined || status.phase === 'starting') return undefined;
     const { undo } = status;
     if (undo?.started_at !== started_at || undo.interrupted) {

@@ -16,6 +16,7 @@ import { RECENT_WRITE_MS } from '../../server/status/fields/old-source-status.ts
 import type { Status } from '../../server/status/status.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { lastWriteLines } from '../failback/report.ts';
+import { stepPrinter } from '../service/follow.ts';
 import { printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { runnable } from '../terminal/runnable.ts';
@@ -25,6 +26,9 @@ import { runnable } from '../terminal/runnable.ts';
 const POLL_MS = 200;
 /** Long enough for a restart, a takeover or a new learner. */
 const MAX_TROUBLE_MS = 30_000;
+const NO_RESPONSE = 'etcd-syncer does not respond';
+const START_AGAIN = 'If etcd-syncer has stopped, start it again.';
+export const AWAITING_SERVICE = `Waiting for a response. ${START_AGAIN}`;
 
 export interface UndoFlags {
   readonly dryRun?: boolean;
@@ -103,13 +107,15 @@ export async function followCatchUp(
   readService: ReadService,
   signal: AbortSignal,
 ): Promise<string | undefined> {
+  const print = stepPrinter(process.stderr);
   for (let progressMs = performance.now(); ; await pause(POLL_MS, signal)) {
     const { phase, verdict } = (await readService()) ?? {};
     if (phase === 'replicating') return undefined;
+    if (phase === undefined) print(AWAITING_SERVICE);
     const isWorking = phase === 'bootstrapping' || phase === 'catching-up';
     if (isWorking && verdict?.state !== 'bad') progressMs = performance.now();
     if (performance.now() - progressMs < MAX_TROUBLE_MS) continue;
-    return verdict ? `etcd-syncer reports "${verdict.text}"` : 'etcd-syncer does not respond';
+    return verdict ? `etcd-syncer reports "${verdict.text}"` : NO_RESPONSE;
   }
 }
 
@@ -157,6 +163,7 @@ function endLines({ outcome, plan, saved, unsaved, pending, write_hold }: UndoRe
     write_hold?.suspends_forwarding
       ? `Warning: ${describeHold(write_hold)}. ${RELEASE_HOLD}`
       : plan?.rehearsal && `Once no client of the test is left, run ${CONFIRM_CLEANUP}.`,
+    pending === NO_RESPONSE && START_AGAIN,
   ].filter(line => typeof line === 'string');
 }
 

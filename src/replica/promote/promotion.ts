@@ -83,6 +83,8 @@ export class ReplicaPromotion implements Promotion {
    */
   #missedWrites: number | undefined;
   #lostRevisions: LostRevisions | undefined;
+  /** True if this failover has ended a rehearsal, whose clients may still be connected. */
+  #endsRehearsal = false;
   /**
    * The last source revision that the standby has, and the standby's own revision; 0 if unknown.
    */
@@ -173,7 +175,9 @@ export class ReplicaPromotion implements Promotion {
         `could not cancel the watches that were open at the standby (${watchResetFailure}), and they may have seen lost writes: restart the standby's clients, API servers first`,
       skipped > 0 &&
         this.request.keepWatches === true &&
-        "--keep-watches leaves the standby's watches open, and their clients may have seen lost writes: restart the standby's clients, API servers first",
+        (this.#endsRehearsal
+          ? "--keep-watches does not apply to a failover that ends a rehearsal, because the watches may have seen the test's writes"
+          : "--keep-watches leaves the standby's watches open, and their clients may have seen lost writes: restart the standby's clients, API servers first"),
       ...undoNotes,
       ...this.#extraWarnings,
     ];
@@ -253,10 +257,10 @@ export class ReplicaPromotion implements Promotion {
   #endReplication(signal: AbortSignal): Promise<LostRevisions | undefined> {
     const { standby } = this.#options;
     const { rehearsal = false, keepWatches = false, acceptLoss } = this.request;
-    const hasStaleClients = acceptLoss && standby.followsRehearsal;
+    this.#endsRehearsal = acceptLoss && standby.followsRehearsal;
     const mayLose = !this.#isSourceReachable || this.#hasDirectWrites;
-    return standby.endReplication(mayLose || rehearsal || hasStaleClients, signal, {
-      keepWatches: keepWatches && !hasStaleClients,
+    return standby.endReplication(mayLose || rehearsal || this.#endsRehearsal, signal, {
+      keepWatches: keepWatches && !this.#endsRehearsal,
       rehearsal,
     });
   }

@@ -71,3 +71,10 @@ test('a rehearsal passes neither for an earlier promotion nor for the requested 
   expect(() => requireOwnOutcome(FINISH_REQUEST, rehearsed)).toThrow('nothing was promoted');
   expect(() => requireOwnOutcome({ ...FINISH_REQUEST, rehearsal: true }, rehearsed)).not.toThrow();
 });
+
+test("a dry run does not give the revision before a backlog as the source's highest", () => {
+  const dryRun = { ...DONE, dry_run: true };
+  expect(promotionText(dryRun)).toContain('source up to 9,');
+  const behind = { ...dryRun, received: 30, committed: 30 };
+  expect(promotionText(behind)).toContain('source at 9 before the backlog,');
+});

@@ -151,6 +151,17 @@ describe('the verdict', () => {
     expect(verdictOf({ ...rehearsing, source }).detail).toContain('64 MiB');
   });
 
+  test.each([
+    ['add --cluster-id=3f to the undo or the failover', '--dry-run --cluster-id=3f`'],
+    ['the standby does not respond', '--dry-run`'],
+  ])('advises a dry run that can pass: %s', (reason, ending) => {
+    const failover = { answer: 'no', reason } as const;
+    const status: Status = { ...healthy, phase: 'rehearsing', failover };
+    const tracker = new VerdictTracker();
+    tracker.verdictOf(status, AT_MS);
+    expect(tracker.verdictOf(status, AT_MS + 60_000).action).toContain(ending);
+  });
+
   test('mentions v2 keys, which are not replicated by design, and stays good', () => {
     const { state, detail } = verdictOf({ ...healthy, v2_keys: { writes: 1 } });
     expect([state, detail]).toEqual(['good', expect.stringContaining('v2 API')]);
