@@ -23,6 +23,7 @@ import {
   type TransportIdentity,
   type TransportLimits,
 } from './types.ts';
+import { peerPortQueue } from './verify-peer-urls.ts';
 import { VersionCache } from './version-cache.ts';
 
 /*
@@ -168,8 +169,10 @@ export class Transport {
         onRetry: error => this.#options.onRetry?.(error),
       },
     );
-    signal.throwIfAborted();
-    await this.#server.listen(listenUrls);
+    await peerPortQueue.run(() => {
+      signal.throwIfAborted();
+      return this.#server.listen(listenUrls);
+    });
     this.#running = true;
     this.#dialTimer = setTimeout(() => {
       if (!this.#isDialed) this.#options.events.onNotDialed();

@@ -4,6 +4,7 @@ import { Connections } from '../base/http/connections.ts';
 import { createLogger, type Logger } from '../base/logger.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { pause } from '../base/util/pause.ts';
+import { SerialQueue } from '../base/util/serial-queue.ts';
 import { ALL_PEERS } from './allowed-peers.ts';
 import { fetchMembers } from './discovery.ts';
 import { formatId, type PeerHttp, peerUrl } from './peer-http.ts';
@@ -13,6 +14,9 @@ import { PeerServer } from './server.ts';
 const PROBE_TIMEOUT_MS = 1_000;
 /** Members that knew an earlier learner at this URL dial it ten times a second. */
 const MAX_CONNECTIONS = 64;
+
+/** Whatever opens the peer port waits here, or it could find the port taken by a check of this process. */
+export const peerPortQueue: SerialQueue = new SerialQueue();
 
 interface VerifyPeerUrlsOptions {
   readonly listenUrls: readonly string[];
@@ -33,7 +37,11 @@ interface VerifyPeerUrlsOptions {
  * Throws LISTEN_FAILED or TLS_FILES if the port cannot be opened, TLS_EXPIRED for a certificate
  * that no member would accept, and CONFIG_INVALID if a URL leads to an etcd member.
  */
-export async function verifyPeerUrls(options: VerifyPeerUrlsOptions): Promise<void> {
+export function verifyPeerUrls(options: VerifyPeerUrlsOptions): Promise<void> {
+  return peerPortQueue.run(() => listenAndProbe(options));
+}
+
+async function listenAndProbe(options: VerifyPeerUrlsOptions): Promise<void> {
   const { listenUrls, advertiseUrls, tls } = options;
   const receivedPaths = new Set<string>();
   const connections = new Connections(MAX_CONNECTIONS);

@@ -42,6 +42,11 @@ test('logs nothing when the advertised URLs lead to this process, and frees the 
   expect(await checkUrls(url, [url])).toEqual([]);
 });
 
+test('two checks in one process take turns at the port', async () => {
+  const url = await freeUrl();
+  expect(await Promise.all([checkUrls(url, [url]), checkUrls(url, [url])])).toEqual([[], []]);
+});
+
 test('works with mutual TLS, and refuses an expired certificate', async () => {
   using certs = new CertificateFolder();
   const authority = await Authority.create('the authority');
