@@ -315,53 +315,54 @@ describe.concurrent('promote', () => {
     },
   );
 
-  test("resumes after a kill while settling leases, and ends above the source's revision", async ({
-    onTestFinished,
-  }) => {
-    await using setup = await PromotePair.start(common);
-    const { source, destination, syncer } = setup.pair;
-    syncer.start();
-    await syncer.caughtUp();
-    const owner = new Etcd3({ hosts: source.endpoints });
-    await owner.leaseClient.leaseGrant({ ID: '81', TTL: 20 });
-    const keepalives = await owner.leaseClient.leaseKeepAlive();
-    const keepaliveTimer = setInterval(() => keepalives.write({ ID: '81' }), 1_000);
-    onTestFinished(() => clearInterval(keepaliveTimer));
-    await owner.put('dead').value('v').lease('81');
-    for (let i = 0; i < 300; i += 1) await owner.put(`key/${i % 10}`).value(`v${i}`);
-    await syncer.caughtUp();
-    const dry = await setup.promote(['--dry-run']);
-    await syncer.kill('SIGKILL');
-    const offline = await setup.promote(['--dry-run']);
-    expect(offline.status).toMatchObject({ ready: true, source_answers: true });
-    expect(offline.status.warnings.map(({ text }) => text).join()).toContain(
-      'will first connect to the source',
-    );
-    clearInterval(keepaliveTimer);
-    keepalives.cancel();
-    owner.close();
-    await source.members[0]?.stop('SIGKILL');
-    const first = setup.startPromote(['--accept-loss', '--bump-revision=50']);
-    await until(async () => first.stderr.includes('settling leases'), 'leases to start settling');
-    await first.kill('SIGKILL');
-    const { code, status } = await setup.promote();
-    expect(code).toBe(0);
-    expect(status).toMatchObject({
-      step: 'done',
-      complete: false,
-      leases: { watched: 1, gone: 1 },
-    });
-    expect(status.revision).toBe(dry.status.revision);
-    expect(status.destination_revision).toBeGreaterThan(status.highest_revision + 50);
-    expect(await destination.etcdctl(['get', 'dead'])).toBe('');
-    expect(await destination.etcdctl(['get', 'key/9', '--print-value-only'])).toBe('v299\n');
-    // A client that brings a revision of the source gets an error.
-    const old = destination.etcdctl(['get', 'key/9', `--rev=${status.highest_revision}`]);
-    await expect(old).rejects.toThrow('compacted');
-    expect(
-      await destination.etcdctl(['get', '__etcd_syncer__/', '--prefix', '--keys-only']),
-    ).not.toContain('revision');
-  });
+  longTest(
+    "resumes after a kill while settling leases, and ends above the source's revision",
+    async ({ onTestFinished }) => {
+      await using setup = await PromotePair.start(common);
+      const { source, destination, syncer } = setup.pair;
+      syncer.start();
+      await syncer.caughtUp();
+      const owner = new Etcd3({ hosts: source.endpoints });
+      await owner.leaseClient.leaseGrant({ ID: '81', TTL: 20 });
+      const keepalives = await owner.leaseClient.leaseKeepAlive();
+      const keepaliveTimer = setInterval(() => keepalives.write({ ID: '81' }), 1_000);
+      onTestFinished(() => clearInterval(keepaliveTimer));
+      await owner.put('dead').value('v').lease('81');
+      for (let i = 0; i < 300; i += 1) await owner.put(`key/${i % 10}`).value(`v${i}`);
+      await syncer.caughtUp();
+      const dry = await setup.promote(['--dry-run']);
+      await syncer.kill('SIGKILL');
+      const offline = await setup.promote(['--dry-run']);
+      expect(offline.status).toMatchObject({ ready: true, source_answers: true });
+      expect(offline.status.warnings.map(({ text }) => text).join()).toContain(
+        'will first connect to the source',
+      );
+      clearInterval(keepaliveTimer);
+      keepalives.cancel();
+      owner.close();
+      await source.members[0]?.stop('SIGKILL');
+      const first = setup.startPromote(['--accept-loss', '--bump-revision=50']);
+      await until(async () => first.stderr.includes('settling leases'), 'leases to start settling');
+      await first.kill('SIGKILL');
+      const { code, status } = await setup.promote();
+      expect(code).toBe(0);
+      expect(status).toMatchObject({
+        step: 'done',
+        complete: false,
+        leases: { watched: 1, gone: 1 },
+      });
+      expect(status.revision).toBe(dry.status.revision);
+      expect(status.destination_revision).toBeGreaterThan(status.highest_revision + 50);
+      expect(await destination.etcdctl(['get', 'dead'])).toBe('');
+      expect(await destination.etcdctl(['get', 'key/9', '--print-value-only'])).toBe('v299\n');
+      // A client that brings a revision of the source gets an error.
+      const old = destination.etcdctl(['get', 'key/9', `--rev=${status.highest_revision}`]);
+      await expect(old).rejects.toThrow('compacted');
+      expect(
+        await destination.etcdctl(['get', '__etcd_syncer__/', '--prefix', '--keys-only']),
+      ).not.toContain('revision');
+    },
+  );
 
   test('is refused if the source dies during the drain, and --accept-loss promotes what has arrived', async () => {
     await using setup = await PromotePair.start({ ...common, syncerArgs: ['--log-max-size=2MiB'] });

@@ -10,6 +10,7 @@ import { MAIN } from '../kit/main-file.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
 import type { Syncer } from '../kit/syncer.ts';
+import { IS_NIGHTLY } from '../kit/tiers.ts';
 import { until } from '../kit/until.ts';
 import { backUp, type RecoveryCase, recoveriesOf, Supervisor } from './recoveries.ts';
 
@@ -100,37 +101,40 @@ describe.each((await releasesForLongSuites(1)).map(release => [release.version, 
     const [restored, ...others] = recoveriesOf(release);
     if (restored === undefined) throw new Error('no recovery case');
 
-    test('one command resumes replication from a restored source, also for an instance that returns later', async () => {
-      await using haPair = await startHaPair(release, 2);
-      const [active, passive] = [haPair.at(0), haPair.at(1)];
-      await using supervisor = new Supervisor(active);
-      await active.caughtUp(SETTLE_MS);
-      passive.start();
-      await passive.until(isWarm, SETTLE_MS);
-      await passive.kill('SIGTERM');
-      await loseSource(haPair, restored);
-      expect(await command(haPair, 'resync', '--dry-run')).toContain('Nothing was changed');
-      expect(await command(haPair, 'resync')).toContain('starts over automatically');
-      await expectEqual(haPair);
-      await expect(command(haPair, 'resync')).rejects.toThrow('RESYNC_NOT_NEEDED');
-      // Its log and state belong to the old history, so it must not use them, whether passive or
-      // active.
-      passive.start();
-      await passive.until(isWarm, SETTLE_MS);
-      expect(passive.output).toContain('HISTORY_SUPERSEDED');
-      await supervisor[Symbol.asyncDispose]();
-      await write(haPair.source, 'taken-over');
-      await expectEqual(haPair);
-      // Force a resync twice while the instance is healthy, then kill it midway.
-      await command(haPair, 'resync', '--force');
-      expect(await command(haPair, 'resync', '--force')).toContain('is still pending');
-      await passive.kill();
-      passive.start();
-      await write(haPair.source, 'forced');
-      await expectEqual(haPair);
-    });
+    longTest(
+      'one command resumes replication from a restored source, also for an instance that returns later',
+      async () => {
+        await using haPair = await startHaPair(release, 2);
+        const [active, passive] = [haPair.at(0), haPair.at(1)];
+        await using supervisor = new Supervisor(active);
+        await active.caughtUp(SETTLE_MS);
+        passive.start();
+        await passive.until(isWarm, SETTLE_MS);
+        await passive.kill('SIGTERM');
+        await loseSource(haPair, restored);
+        expect(await command(haPair, 'resync', '--dry-run')).toContain('Nothing was changed');
+        expect(await command(haPair, 'resync')).toContain('starts over automatically');
+        await expectEqual(haPair);
+        await expect(command(haPair, 'resync')).rejects.toThrow('RESYNC_NOT_NEEDED');
+        // Its log and state belong to the old history, so it must not use them, whether passive or
+        // active.
+        passive.start();
+        await passive.until(isWarm, SETTLE_MS);
+        expect(passive.output).toContain('HISTORY_SUPERSEDED');
+        await supervisor[Symbol.asyncDispose]();
+        await write(haPair.source, 'taken-over');
+        await expectEqual(haPair);
+        // Force a resync twice while the instance is healthy, then kill it midway.
+        await command(haPair, 'resync', '--force');
+        expect(await command(haPair, 'resync', '--force')).toContain('is still pending');
+        await passive.kill();
+        passive.start();
+        await write(haPair.source, 'forced');
+        await expectEqual(haPair);
+      },
+    );
 
-    longTest.each(others.map(lost => [lost.how, lost] as const))(
+    test.each((IS_NIGHTLY ? others : [restored]).map(lost => [lost.how, lost] as const))(
       'one command resumes replication from a source that was %s',
       async (_how, lost) => {
         await using haPair = await startHaPair(release, 1);

@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 
 import { expect, test } from 'vitest';
 import { fill } from '../kit/bulk.ts';

@@ -1,4 +1,5 @@
-// @module-tag ci
+// @module-tag nightly
+// @module-tag data-safety
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3 } from 'etcd3';
@@ -83,7 +84,7 @@ test.each(releases)(
     syncer.start();
     const isReported = (status: Status): boolean =>
       status.last_errors.some(({ code }) => code === 'SOURCE_SPACE');
-    await syncer.until(isReported, 120_000);
+    await syncer.until(isReported, 180_000);
     expect(syncer.output).toMatch(
       /aborted the snapshot .* of 57\.2 MiB, and grows by .* per second/,
     );

@@ -100,7 +100,7 @@ describe.concurrent('promote --standby-only', () => {
 });
 
 /** Those after the first have a `.switchover` file. */
-const WITH_TIMELINES = { '3c29ab0': test, '34c12d7': longTest, '0061478': test };
+const WITH_TIMELINES = { '3c29ab0': test, '34c12d7': longTest, '0061478': longTest };
 
 testFrom(
   WITH_TIMELINES,

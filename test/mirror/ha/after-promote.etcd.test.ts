@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';

@@ -77,33 +77,36 @@ async function watchStandby(pair: ReplicaPair) {
   return { isCancelled: () => responses.some(each => each.canceled), [Symbol.dispose]: close };
 }
 
-test('an undo saves the writes of the standby, and makes the revisions equal again', async () => {
-  await using pair = await replicating({ size: 3 });
-  const members = await pair.source.etcdctl(['member', 'list']);
-  await rehearse(pair);
-  await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
-  for (const args of [['promote'], ['switchover', '--yes'], ['failback', '--yes']])
-    expect((await command(pair, ...args)).output).toContain('a rehearsal is in progress');
-  {
-    using _ = await watchStandby(pair);
-    expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('1 watcher');
-  }
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await pair.syncer.until(({ phase }) => phase === 'rehearsing');
+longTest(
+  'an undo saves the writes of the standby, and makes the revisions equal again',
+  async () => {
+    await using pair = await replicating({ size: 3 });
+    const members = await pair.source.etcdctl(['member', 'list']);
+    await rehearse(pair);
+    await pair.syncer.until(({ verdict }) => verdict?.text.startsWith('A rehearsal has') === true);
+    for (const args of [['promote'], ['switchover', '--yes'], ['failback', '--yes']])
+      expect((await command(pair, ...args)).output).toContain('a rehearsal is in progress');
+    {
+      using _ = await watchStandby(pair);
+      expect((await command(pair, 'promote', '--undo', '--yes')).output).toContain('1 watcher');
+    }
+    await pair.syncer.kill();
+    pair.syncer.start();
+    await pair.syncer.until(({ phase }) => phase === 'rehearsing');
 
-  const { saved } = JSON.parse(await succeed(pair, 'promote', '--undo', '--yes', '--json'));
-  const lines = readFileSync(join(saved.folder, 'changes.jsonl'), 'utf8').trim().split('\n');
-  expect(lines.map(line => JSON.parse(line).key)).toEqual(['only-standby', 'shared']);
-  expect(saved.compacted_revision).toBeUndefined();
-  await pair.untilEqual();
-  await expectSourceData(pair);
-  expect(await pair.source.etcdctl(['member', 'list'])).toBe(members);
-  await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
-  const { rehearsal } = await pair.syncer.status();
-  expect(Object.keys(rehearsal ?? {})).toEqual(['started_at', 'failover_seconds', 'ended_at']);
-  await succeed(pair, 'switchover', '--yes');
-});
+    const { saved } = JSON.parse(await succeed(pair, 'promote', '--undo', '--yes', '--json'));
+    const lines = readFileSync(join(saved.folder, 'changes.jsonl'), 'utf8').trim().split('\n');
+    expect(lines.map(line => JSON.parse(line).key)).toEqual(['only-standby', 'shared']);
+    expect(saved.compacted_revision).toBeUndefined();
+    await pair.untilEqual();
+    await expectSourceData(pair);
+    expect(await pair.source.etcdctl(['member', 'list'])).toBe(members);
+    await pair.syncer.until(({ verdict }) => verdict?.state === 'good');
+    const { rehearsal } = await pair.syncer.status();
+    expect(Object.keys(rehearsal ?? {})).toEqual(['started_at', 'failover_seconds', 'ended_at']);
+    await succeed(pair, 'switchover', '--yes');
+  },
+);
 
 longTest(
   "a failover has the source's writes, although a member of the standby is down",

@@ -9,6 +9,7 @@ import { EntryType, MessageType } from '../../../src/etcd/wire/types.ts';
 import { peerHeaders } from '../../../src/transport/peer-http.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import type { EtcdMember } from '../../kit/cluster.ts';
+import { longTest } from '../../kit/long.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import {
   checkSwitchover,
@@ -80,7 +81,7 @@ async function tokenAfterHealthChecks(member: EtcdMember): Promise<string> {
   return token;
 }
 
-test('after 12,000 health checks, a token is rejected at once in both directions', async () => {
+longTest('after 12,000 health checks, a token is rejected at once in both directions', async () => {
   await using pair = await ReplicaPair.start({ programs });
   const [a, b] = await startWithAuth(pair);
   await pair.syncer.until(

@@ -67,7 +67,7 @@ longTest.each([
   ['3.6', 1],
 ])(THERE_AND_BACK, thereAndBack);
 
-test.concurrent('the reversed direction survives restarts with unchanged options', async () => {
+longTest.concurrent('the reversed direction survives restarts with unchanged options', async () => {
   // etcd 3.5 rebuilds its member list differently from later versions when it restarts.
   await using pair = await startSwitchable({ programs: await binariesFor('3.5') });
   const seeded = snapshotsSent(pair);
