@@ -1,3 +1,4 @@
+import { isAboutDestination, isErrorCode } from '../../base/errors/error-codes.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatEntries } from '../../base/util/units.ts';
 import { isPromotionComplete, outcomeOf } from '../../server/promotion/outcome.ts';
@@ -98,7 +99,7 @@ function refusalHeadline({ error }: PromotionStatus, url: string | undefined): s
   const isHeldUp =
     error?.code === 'PROMOTE_UNDER_WAY' ||
     error?.code === 'PROMOTE_INCONSISTENT' ||
-    error?.code.startsWith('DEST_');
+    (isErrorCode(error?.code) && isAboutDestination(error.code));
   return isHeldUp ? 'Not promoted.' : 'Not promoted; replication continues.';
 }
 

@@ -1,9 +1,9 @@
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { newMarkedId, WriteHold } from '../../../src/replica/requests/write-hold.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 test('one rejected write blocks a switchover until the operator confirms', async () => {
-  vi.useFakeTimers({ toFake: ['performance'] });
-  onTestFinished(() => void vi.useRealTimers());
+  useFakeClock();
   let stored: string | undefined;
   const write = async (text: string) => {
     stored = text;

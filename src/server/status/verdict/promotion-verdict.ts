@@ -101,12 +101,21 @@ export function assessRehearsal(
   };
 }
 
+const WITHOUT_LEARNER: readonly string[] = [
+  'SEAT_MISSING',
+  'SEAT_REMOVED',
+  'SEAT_LEFT',
+  'SEAT_PROMOTED',
+  'SEAT_STOLEN',
+  'SEAT_SLOT_TAKEN',
+];
+
 /** Seeding begins only once the instance has a learner. */
 function findLearnerError({ undo, last_errors }: Status, nowMs: number): string | undefined {
   if (undo?.step !== 'seeding') return undefined;
   const fromMs = Math.max(Date.parse(undo.started_at), nowMs - LEARNER_RETRY_MS);
   return last_errors.findLast(
-    ({ at, code }) => code.startsWith('SEAT_') && Date.parse(at) >= fromMs,
+    ({ at, code }) => WITHOUT_LEARNER.includes(code) && Date.parse(at) >= fromMs,
   )?.message;
 }
 
