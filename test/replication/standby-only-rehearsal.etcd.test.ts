@@ -68,7 +68,7 @@ const WRECKS: Record<string, Case> = {
 
 const UNDO_STEPS = ['"adopting"', '"fencing"', '"saving"', '"seeding"', 'the promotion is undone'];
 const REPLICA_OPENING = ['skipping revisions', 'the standby has its own leader'];
-const MIRROR_OPENING = ['ending replication', 'raising the revision', 'ending our keepalives'];
+const MIRROR_OPENING = ['ending replication', 'raising the revision'];
 
 const CASES: Record<string, Record<string, Case>> = {
   replica: {
