@@ -168,6 +168,7 @@ export class Instance extends Host {
   }
 
   #log(fields: unknown, text = ''): void {
+    if (text === "could not save the rehearsal's writes") this.#world.invariants.saveSkipped();
     if (!this.#world.isTraced) return;
     this.#world.log(this, `| ${text} ${inspect(fields, { breakLength: Infinity, compact: true })}`);
   }

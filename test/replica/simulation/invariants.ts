@@ -67,6 +67,7 @@ export class Invariants {
   /** The standby, from the request for a rehearsal until its data is discarded. */
   #rehearsing: Cluster | undefined;
   readonly #rehearsalWrites = new Set<string>();
+  readonly #reportedUnsaved = new Set<string>();
   /** The raft index of each write at the cluster that applied it first. */
   readonly #indexes = new Map<string, number>();
   /** How far the instances had the source's log when a failover ended a rehearsal. */
@@ -105,6 +106,12 @@ export class Invariants {
     this.allowsSnapshots = true;
   }
 
+  /** A failover tries only once to save a rehearsal's writes, and reports a failure. */
+  saveSkipped(): void {
+    if (this.#failover === undefined) return;
+    for (const key of this.#rehearsalWrites) this.#reportedUnsaved.add(key);
+  }
+
   /** Call this when one cluster follows the other again. No write may be missing without a trace. */
   converged(): void {
     this.#records.converged(this.#world, this.primary);
@@ -125,7 +132,8 @@ export class Invariants {
         throw new Error(`${key} was received during a rehearsal, and the failover has lost it`);
     this.#indexes.clear();
     this.#rehearsing = this.#received = undefined;
-    for (const key of [...this.#writes.keys(), ...this.#rehearsalWrites])
+    const discarded = [...this.#rehearsalWrites].filter(key => !this.#reportedUnsaved.has(key));
+    for (const key of [...this.#writes.keys(), ...discarded])
       if (!(kept.has(key) || saved.some(text => text?.includes(`"${key}"`))))
         throw new Error(`${key} was lost, and no failback has saved it`);
     this.#world.counts.set('writes kept', kept.size);
