@@ -107,6 +107,8 @@ interface PromoteFlags extends StandbyOnlyFlags {
   readonly bumpRevision?: boolean | number;
   readonly bumpLimit?: number;
   readonly leaseGrace: number;
+  readonly leaseGracePrefix?: readonly string[];
+  readonly skipCompaction?: boolean;
   readonly leaseLimit: number;
   readonly leasesInBackground?: boolean;
   readonly json?: boolean;
@@ -156,7 +158,7 @@ export function promoteCommand(parent: Command): void {
       new Option(
         '--standby-only',
         'fail over from any host when etcd-syncer and its data are lost; needs --accept-loss',
-      ).conflicts(['check', 'leaseGrace', 'leaseLimit', 'leasesInBackground']),
+      ).conflicts(['check', 'leasesInBackground']),
     )
     .option(
       '--cluster-id <hex>',
@@ -179,6 +181,15 @@ export function promoteCommand(parent: Command): void {
     .option(
       '--keep-watches',
       "replica mode: fail over without the snapshot that cancels the standby's open watches; you must then restart its clients",
+    )
+    .option(
+      '--skip-compaction',
+      'promote without compacting, so that watches continue; a watcher may keep a write that was lost',
+    )
+    .option(
+      '--lease-grace-prefix <prefix>',
+      'give --lease-grace only to leases that have a key under one of these prefixes',
+      (value: string, previous: readonly string[] = []) => [...previous, ...value.split(',')],
     )
     .option('--check', 'compare the destination with the source before ending replication')
     .option(
@@ -414,6 +425,8 @@ function requestOf(flags: PromoteFlags): PromotionRequest {
     leaseGrace: flags.leaseGrace,
     leaseLimit: flags.leaseLimit,
     keepWatches: flags.keepWatches === true,
+    ...(flags.leaseGracePrefix && { leaseGracePrefixes: flags.leaseGracePrefix }),
+    ...(flags.skipCompaction && { skipCompaction: true }),
     ...(flags.clusterId !== undefined &&
       !flags.standbyOnly && { standbyId: flags.clusterId.toString(16) }),
     ...(flags.rehearsal && { rehearsal: true }),

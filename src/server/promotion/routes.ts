@@ -19,8 +19,10 @@ const body = z.strictObject({
   bump_margin: count.optional(),
   bump_limit: count.optional(),
   lease_grace: count.default(0),
+  lease_grace_prefix: z.array(z.string().min(1)).optional(),
   lease_limit: count.default(LEASE_LIMIT_SECONDS),
   keep_watches: z.boolean().default(false),
+  skip_compaction: z.boolean().default(false),
   rehearsal: z.boolean().default(false),
   cluster_id: z
     .string()
@@ -68,6 +70,8 @@ async function readPromotionRequest(request: IncomingMessage): Promise<Promotion
     leaseGrace: lease_grace,
     leaseLimit: lease_limit,
     keepWatches: parsed.data.keep_watches,
+    ...(parsed.data.lease_grace_prefix && { leaseGracePrefixes: parsed.data.lease_grace_prefix }),
+    ...(parsed.data.skip_compaction && { skipCompaction: true }),
     ...(parsed.data.rehearsal && { rehearsal: true }),
     ...(parsed.data.cluster_id !== undefined && { standbyId: parsed.data.cluster_id }),
   };
@@ -85,6 +89,8 @@ export function promotionBody(request: PromotionRequest): z.input<typeof body> {
     // Omit these defaults, because an older etcd-syncer rejects unknown fields.
     ...(request.leaseLimit === LEASE_LIMIT_SECONDS ? {} : { lease_limit: request.leaseLimit }),
     ...(request.keepWatches ? { keep_watches: true } : {}),
+    ...(request.leaseGracePrefixes && { lease_grace_prefix: [...request.leaseGracePrefixes] }),
+    ...(request.skipCompaction ? { skip_compaction: true } : {}),
     ...(request.rehearsal ? { rehearsal: true } : {}),
     ...(request.standbyId === undefined ? {} : { cluster_id: request.standbyId }),
   };

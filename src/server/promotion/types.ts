@@ -1,6 +1,7 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
+import { shellQuote } from '../../base/util/shell-quote.ts';
 import { formatCount } from '../../base/util/units.ts';
 
 /*
@@ -44,12 +45,16 @@ export interface PromotionRequest {
   readonly bumpLimit: number;
   /** Extra seconds that leases get beyond their TTLs. */
   readonly leaseGrace: number;
+  /** If any are given, only leases with a key under one of these get the grace. */
+  readonly leaseGracePrefixes?: readonly string[];
   /**
    * Time limit for restoring the leases' original TTLs, in seconds. Clients wait during that time.
    */
   readonly leaseLimit: number;
   /** Replica mode: do not cancel the watches that are open at the standby during a failover. */
   readonly keepWatches?: boolean;
+  /** Do not compact, so that watches continue. A watcher may then keep a write that was lost. */
+  readonly skipCompaction?: boolean;
   /** A failover that keeps following the source, and can be undone. It implies `acceptLoss`. */
   readonly rehearsal?: boolean;
   /** --cluster-id, in hex: confirms a failover at a standby that has lost the proof of its rehearsal. */
@@ -326,8 +331,10 @@ export function promoteCommandLine(request: PromotionRequest): string {
     ...(bumpMargin === undefined ? [] : [`--bump-revision=${bumpMargin}`]),
     ...(bumpLimit === defaultBumpLimit(bumpMargin) ? [] : [`--bump-limit=${bumpLimit}`]),
     ...(leaseGrace === 0 ? [] : [`--lease-grace=${leaseGrace}`]),
+    ...(request.leaseGracePrefixes ?? []).map(key => `--lease-grace-prefix=${shellQuote(key)}`),
     ...(leaseLimit === LEASE_LIMIT_SECONDS ? [] : [`--lease-limit=${leaseLimit}`]),
     ...(request.keepWatches ? ['--keep-watches'] : []),
+    ...(request.skipCompaction ? ['--skip-compaction'] : []),
     ...(request.standbyId === undefined ? [] : [`--cluster-id=${request.standbyId}`]),
   ].join(' ');
 }
