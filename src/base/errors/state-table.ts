@@ -1,4 +1,4 @@
-import type { CommandForm } from '../model/commands.ts';
+import { type CommandForm, FAIL_OVER, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../model/commands.ts';
 import type { ErrorCode } from './error-codes.ts';
 import { SyncerError } from './errors.ts';
 
@@ -32,6 +32,27 @@ type Names = Readonly<Record<string, string | undefined>>;
 export function refuse(code: ErrorCode, reason?: string, instead?: CommandForm[]): Refusal {
   return { code, reason, instead };
 }
+
+/** The forms of `promote` act alike in both modes during a rehearsal. */
+export const IN_REHEARSAL = {
+  reason: 'a rehearsal is in progress',
+  instead: ['promote --undo', FAIL_OVER],
+  promote: refuse('PROMOTE_UNDER_WAY'),
+  [FAIL_OVER]: "fails over without the test's writes",
+  'promote --rehearsal': refuse('PROMOTE_UNDER_WAY'),
+  'promote --undo': 'ends it',
+  'promote --confirm-cleanup': refuse(
+    'PROMOTE_UNDER_WAY',
+    'the standby is still open to the test',
+    ['promote --undo'],
+  ),
+  [STANDBY_ONLY]: refuse(
+    'PROMOTE_INCONSISTENT',
+    "the standby holds a rehearsal's writes, and lacks the source's since it began. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
+    [STANDBY_AS_IT_IS],
+  ),
+  [STANDBY_AS_IT_IS]: "promotes it with the test's writes",
+} satisfies Row;
 
 export function alternativesTo(refusal: Refusal, row: Row): readonly CommandForm[] {
   return refusal.instead ?? row.instead ?? [];

@@ -1,6 +1,7 @@
 import {
   admitIn,
   type Cell,
+  IN_REHEARSAL,
   refuse,
   type Row,
   type StepRows,
@@ -106,24 +107,8 @@ const PROMOTED: State = {
 
 const REHEARSING: State = {
   ...REPLICATING,
-  reason: 'a rehearsal is in progress',
-  instead: ['promote --undo', FAIL_OVER],
+  ...IN_REHEARSAL,
   run: 'resumes it, or learns that it has ended',
-  promote: refuse('PROMOTE_UNDER_WAY'),
-  [FAIL_OVER]: "fails over without the test's writes",
-  'promote --rehearsal': refuse('PROMOTE_UNDER_WAY'),
-  'promote --undo': 'ends it',
-  'promote --confirm-cleanup': refuse(
-    'PROMOTE_UNDER_WAY',
-    'the standby is still open to the test',
-    ['promote --undo'],
-  ),
-  [STANDBY_ONLY]: refuse(
-    'PROMOTE_INCONSISTENT',
-    "the destination holds a rehearsal's writes, and lacks the source's since it began. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
-    [STANDBY_AS_IT_IS],
-  ),
-  [STANDBY_AS_IT_IS]: "promotes it with the test's writes",
   failback: refuse('FAILBACK_REFUSED', 'the standby is in a rehearsal', ['promote --undo']),
   ...NO_OVERWRITE,
   'auth settle':

@@ -1,5 +1,11 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
-import { type Cell, refuse, type Row, type StepRows } from '../../base/errors/state-table.ts';
+import {
+  type Cell,
+  IN_REHEARSAL,
+  refuse,
+  type Row,
+  type StepRows,
+} from '../../base/errors/state-table.ts';
 import {
   type CommandForm,
   FAIL_OVER,
@@ -129,25 +135,9 @@ const PROMOTED: State = {
 
 const REHEARSING: State = {
   ...ACTIVE,
-  reason: 'a rehearsal is in progress',
-  instead: ['promote --undo', FAIL_OVER],
+  ...IN_REHEARSAL,
   run: 'resumes it',
-  promote: refuse('PROMOTE_UNDER_WAY'),
-  [FAIL_OVER]: "fails over without the test's writes",
-  'promote --rehearsal': refuse('PROMOTE_UNDER_WAY'),
-  'promote --undo': 'ends it',
-  'promote --confirm-cleanup': refuse(
-    'PROMOTE_UNDER_WAY',
-    'the standby is still open to the test',
-    ['promote --undo'],
-  ),
   release: PROMOTED.release,
-  [STANDBY_ONLY]: refuse(
-    'PROMOTE_INCONSISTENT',
-    "the standby holds a rehearsal's writes, and lacks the source's since it began. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
-    [STANDBY_AS_IT_IS],
-  ),
-  [STANDBY_AS_IT_IS]: "promotes it with the test's writes",
   switchover: refuse('SWITCHOVER_REFUSED'),
   failback: refuse('FAILBACK_REFUSED'),
   ...dismantling('PROMOTE_UNDER_WAY', 'promote --undo'),
