@@ -27,16 +27,17 @@ async function assertAgreement(world: World, instance: Instance): Promise<void> 
   const status = await run(['status', '--json']);
   const { failover }: Status = JSON.parse(status.stdout || '{}');
   ok(failover, `status has no answer: ${status.stderr}`);
-  if (failover.answer === 'unknown') {
-    ok(!world.isHealthy, `a healthy pair cannot tell: ${failover.reason}`);
-    return;
-  }
   const dryRun = await run(DRY_RUN);
   const code = await dryRun.exited();
+  const output = (dryRun.stdout + dryRun.stderr).replaceAll(/\s+/g, ' ');
+  ok(!output.includes('INTERNAL'), `the dry run has an internal error: ${output}`);
+  if (failover.answer === 'unknown') {
+    ok(world.isDisturbed, `an undisturbed pair cannot tell: ${failover.reason}`);
+    return;
+  }
   const report: PromotionStatus | undefined = code === 0 ? JSON.parse(dryRun.stdout) : undefined;
   // A promoted pair repeats its report.
   const wouldFailOver = report?.dry_run === true && report.promoted_at === undefined;
-  const output = (dryRun.stdout + dryRun.stderr).replaceAll(/\s+/g, ' ');
   ok(
     wouldFailOver === (failover.answer === 'yes'),
     `status says ${JSON.stringify(failover)}, but the dry run exits with ${code}: ${output}`,

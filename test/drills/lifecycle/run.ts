@@ -66,10 +66,11 @@ export async function runLife(
       if (ALL_FAULTS.includes(action)) world.episode.hasFaults = true;
       await action.run(world, step);
       // A phase can end within milliseconds, so nothing may delay the step that interrupts it.
-      if (step.phase === undefined || !(world.isMidOperation || world.episode.isAdopting))
-        await world.observe();
+      // The checks follow that step.
+      if (step.phase !== undefined && (world.isMidOperation || world.episode.isAdopting)) continue;
+      await world.observe();
       if (step.phase === undefined && action !== RECOVER) await checkStep(world);
-      if (step.phase === undefined) await checkFailoverAnswer(world);
+      await checkFailoverAnswer(world);
     }
     return { steps: taken, writes: ledger.acknowledged };
   } catch (error) {

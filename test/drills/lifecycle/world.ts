@@ -141,9 +141,13 @@ export class World implements AsyncDisposable {
     return this.episode.operation?.isDone === false;
   }
 
+  /** A rehearsal is no disturbance, whatever its test does. */
+  get isDisturbed(): boolean {
+    return Boolean(this.episode.hasFaults || this.episode.isAdopting || this.isMidOperation);
+  }
+
   get isHealthy(): boolean {
-    const { hasFaults, isAdopting, trial } = this.episode;
-    return !(hasFaults || isAdopting || trial || this.isMidOperation);
+    return !this.isDisturbed && this.episode.trial === undefined;
   }
 
   /** True if a test has destroyed what etcd-syncer keeps at the standby. */

@@ -21,6 +21,7 @@ export const grpcTarget = (hostAndPort: string): string => hostAndPort;
 export const watchNames = nothing;
 
 export class ClientWrites {
+  readonly times = {};
   readonly [Symbol.dispose] = nothing;
 }
 
