@@ -7,12 +7,17 @@ import { resolver } from './lookup.ts';
  *
  * @param host a name, or an address that may be in brackets
  */
-export async function listenOn(server: Server, host: string, port: number): Promise<void> {
+export async function listenOn(
+  server: Server,
+  host: string,
+  port: number,
+  backlog?: number,
+): Promise<void> {
   // Without an address, Node.js binds both families, or only IPv4 on a host that lacks IPv6.
   const [address] = host === '0.0.0.0' ? [] : await resolver.resolve(host);
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject);
-    server.listen(port, address, () => {
+    server.listen(port, address, backlog, () => {
       server.off('error', reject);
       resolve();
     });

@@ -1,0 +1,124 @@
+import type { Socket } from 'node:net';
+import { type BufferPool, Pump, readThrough } from './pump.ts';
+import { dial, type Target } from './targets.ts';
+
+/**
+ * How long a client may wait for a member. It equals gRPC's connect timeout. gRPC lengthens its
+ * backoff with each failed attempt, so after 90 s of refusals it would sleep for about 40 s, which
+ * outlasts most leases. With attempts of this length, it sleeps for about 4 s.
+ */
+export const HOLD_MS = 20_000;
+
+export interface ConnectionOwner {
+  readonly pool: BufferPool;
+  onForwarding(connection: Connection): void;
+  onConnectFailed(connection: Connection, target: Target, error: Error): void;
+  onHoldExpired(connection: Connection): void;
+  onClosed(connection: Connection): void;
+}
+
+/**
+ * One client's connection. Nothing is read from the client until a member has accepted, so until
+ * then it can be sent to any other member.
+ */
+export class Connection {
+  readonly #owner: ConnectionOwner;
+  #client: Socket;
+  #member: Socket | undefined;
+  #target: Target | undefined;
+  /** Ends the hold, and later a drain. */
+  #timer: NodeJS.Timeout | undefined;
+
+  /** @param client an accepted socket that is still paused */
+  constructor(client: Socket, owner: ConnectionOwner) {
+    this.#owner = owner;
+    this.#client = client.on('error', () => this.reset());
+    this.#timer = setTimeout(() => owner.onHoldExpired(this), HOLD_MS);
+  }
+
+  /** The member that it is connected or connecting to. */
+  get target(): Target | undefined {
+    return this.#target;
+  }
+
+  get sentBytes(): number {
+    return this.#client.bytesRead;
+  }
+
+  get receivedBytes(): number {
+    return this.#member?.bytesRead ?? 0;
+  }
+
+  connect(target: Target): void {
+    const responses = new Pump(this.#owner.pool);
+    const member = dial(target, responses.onread);
+    this.#member = member;
+    this.#target = target;
+    const fail = (error: Error): void => {
+      if (this.#target === undefined || this.#member !== member) return;
+      this.cancelConnect();
+      this.#owner.onConnectFailed(this, target, error);
+    };
+    member.on('error', fail);
+    member.once('connect', () => this.#forward(member.off('error', fail), responses));
+  }
+
+  cancelConnect(): void {
+    this.#member?.destroy();
+    this.#member = undefined;
+    this.#target = undefined;
+  }
+
+  /** Calls `onDue` after the delay, unless it closes first or already has a deadline. */
+  setDeadline(delayMs: number, onDue: () => void): void {
+    this.#timer ??= setTimeout(onDue, delayMs);
+  }
+
+  /** Closes both sides, and discards whatever has not been delivered. */
+  reset(): void {
+    if (this.#member !== undefined) abort(this.#member);
+    abort(this.#client);
+    this.#finish();
+  }
+
+  #forward(member: Socket, responses: Pump): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    const requests = new Pump(this.#owner.pool);
+    const client = readThrough(requests, this.#client);
+    this.#client = client;
+    requests.start(client, member);
+    responses.start(member, client);
+
+    let open = 2;
+    const onClose = (): void => {
+      if (--open > 0) return;
+      requests.release();
+      responses.release();
+      this.#finish();
+    };
+    // The reset passes the error on to the other side.
+    const onError = (): void => this.reset();
+    for (const socket of [client, member]) socket.on('error', onError).on('close', onClose);
+    this.#owner.onForwarding(this);
+  }
+
+  #finish(): void {
+    clearTimeout(this.#timer);
+    this.#target = undefined;
+    this.#owner.onClosed(this);
+  }
+}
+
+/**
+ * Closes with RST. After an ordinary close, the kernel keeps sending its queue, and a write could
+ * reach the old primary when the link returns.
+ */
+function abort(socket: Socket): void {
+  if (socket.destroyed) return;
+  if (socket.connecting) socket.destroy();
+  // libuv refuses a reset during a shutdown. That ends in this turn, since no write is queued.
+  else if (socket.writableEnded && !socket.writableFinished)
+    socket.once('finish', () => abort(socket));
+  else socket.resetAndDestroy();
+}

@@ -1,0 +1,232 @@
+import { createHash } from 'node:crypto';
+import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { buffer, text } from 'node:stream/consumers';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { resolver } from '../../../src/base/net/lookup.ts';
+import { HOLD_MS } from '../../../src/gateway/forwarding/connection.ts';
+import { Forwarder, type Target } from '../../../src/gateway/forwarding/forwarder.ts';
+import { CONNECT_TIMEOUT_MS } from '../../../src/gateway/forwarding/targets.ts';
+import { useFakeClock } from '../../kit/clock.ts';
+import { until } from '../../kit/until.ts';
+
+const host = '127.0.0.1';
+const MIB = 1024 * 1024;
+
+interface Member {
+  readonly target: Target;
+  readonly server: Server;
+  readonly sockets: Socket[];
+}
+
+interface Running {
+  readonly forwarder: Forwarder;
+  readonly log: string[];
+  open(): Socket;
+}
+
+/** Tests look for a reset in `errored`. */
+function owned(socket: Socket): Socket {
+  return socket.on('error', () => {});
+}
+
+/** By default, it greets each client with its cluster's name. */
+async function startMember(
+  cluster: string,
+  serve: (socket: Socket) => unknown = socket => socket.resume().write(cluster),
+): Promise<Member> {
+  const sockets: Socket[] = [];
+  const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, socket => {
+    sockets.push(owned(socket));
+    serve(socket);
+  });
+  onTestFinished(() => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  });
+  await once(server.listen(0, host), 'listening');
+  const { port } = server.address() as AddressInfo;
+  return { target: { cluster, host, port }, server, sockets };
+}
+
+async function start(members: readonly Member[], maxConnections = 300): Promise<Running> {
+  const log: string[] = [];
+  const destination = { write: (line: string) => log.push(line) };
+  const logger = createLogger({ level: 'info', format: 'json', destination });
+  const forwarder = new Forwarder({ maxConnections, logger });
+  onTestFinished(() => forwarder.close());
+  const port = await forwarder.listen({ host, port: 0 });
+  forwarder.setTargets(members.map(({ target }) => target));
+  const open = (): Socket => {
+    const socket = owned(connect({ host, port, allowHalfOpen: true }));
+    onTestFinished(() => void socket.destroy());
+    return socket;
+  };
+  return { forwarder, log, open };
+}
+
+async function greeting(socket: Socket): Promise<string> {
+  return String(await once(socket, 'data'));
+}
+
+/** A connect to this target stays in flight, because its name is never resolved. */
+function stalledTarget(): Target {
+  const spy = vi.spyOn(resolver, 'resolve').mockReturnValue(new Promise(() => {}));
+  onTestFinished(() => spy.mockRestore());
+  return { cluster: 'stalled', host: 'stalled.invalid', port: 2379 };
+}
+
+/** The bytes that the kernel has yet to deliver to a member. */
+function unsentBytes({ target }: Member): number {
+  const remote = `0100007F:${target.port.toString(16).toUpperCase().padStart(4, '0')}`;
+  return readFileSync('/proc/net/tcp', 'utf8')
+    .split('\n')
+    .map(line => line.trim().split(/ +/))
+    .filter(fields => fields[2] === remote)
+    .reduce((sum, fields) => sum + Number.parseInt(fields[4] ?? '', 16), 0);
+}
+
+function seededBytes(seed: number, outputLength: number): Buffer {
+  return createHash('shake128', { outputLength }).update(String(seed)).digest();
+}
+
+test('spreads connections over the targets', async () => {
+  const { forwarder, open } = await start([await startMember('a'), await startMember('b')]);
+  const names = await Promise.all([open(), open(), open(), open()].map(greeting));
+  expect(names.sort()).toEqual(['a', 'a', 'b', 'b']);
+  expect(forwarder.stats()).toMatchObject({
+    accepted: 4,
+    open: 4,
+    receivedBytes: 4,
+    targets: [{ connections: 2 }, { connections: 2 }],
+  });
+});
+
+test('keeps concurrent transfers intact, also if a member is slow to read', async () => {
+  const member = await startMember('a', () => {});
+  const { forwarder, open } = await start([member]);
+  const sizes = [0, 1, 2047, 2048, 2049, 2048 + 65_536, MIB, 8 * MIB, 8 * MIB + 1];
+  const sent = sizes.map((size, seed) => seededBytes(seed, size));
+  const echoes = sent.map(async bytes => (await buffer(open().end(bytes))).equals(bytes));
+  await until(() => member.sockets.length === sizes.length && unsentBytes(member) > 0, 'a backlog');
+  for (const socket of member.sockets) socket.pipe(socket);
+  expect(await Promise.all(echoes)).not.toContain(false);
+
+  await until(() => forwarder.stats().open === 0, 'the connections to close');
+  const total = sizes.reduce((sum, size) => sum + size);
+  expect(forwarder.stats()).toMatchObject({ sentBytes: total, receivedBytes: total });
+});
+
+test('keeps forwarding requests after the member has closed its half', async () => {
+  const member = await startMember('a', socket => socket.end());
+  const client = (await start([member])).open().resume();
+  await once(client, 'end');
+  client.end('late');
+  expect(await Promise.all(member.sockets.map(text))).toEqual(['late']);
+});
+
+test('passes a reset on, in both directions', async () => {
+  const member = await startMember('a');
+  const { forwarder, open } = await start([member]);
+  const first = open();
+  await greeting(first);
+  const second = open();
+  await greeting(second);
+  first.resetAndDestroy();
+  member.sockets[1]?.resetAndDestroy();
+  await until(() => Boolean(second.errored && member.sockets[0]?.errored), 'both resets');
+  expect(forwarder.stats().open).toBe(0);
+});
+
+test('skips a member that refuses, until it accepts again', async () => {
+  const down = await startMember('down');
+  const { forwarder, open } = await start([down, await startMember('up')]);
+  down.server.close();
+  for (let count = 0; count < 3; count++) expect(await greeting(open())).toBe('up');
+  expect(forwarder.stats().connectFailures).toBe(1);
+
+  forwarder.setTargets([down.target]);
+  const held = greeting(open());
+  await until(() => forwarder.stats().waiting === 1, 'the hold');
+  expect(forwarder.stats().targets).toMatchObject([{ isReachable: false }]);
+  down.server.listen(down.target.port, host);
+  expect(await held).toBe('down');
+});
+
+test('tries the next member if a connect stalls', async () => {
+  useFakeClock();
+  const { forwarder, open } = await start([]);
+  forwarder.setTargets([stalledTarget(), (await startMember('up')).target]);
+  const name = greeting(open());
+  await until(() => forwarder.stats().waiting === 1, 'the connect');
+  vi.advanceTimersByTime(CONNECT_TIMEOUT_MS);
+  expect(await name).toBe('up');
+});
+
+test.each([
+  ['held', (): Target[] => []],
+  ['still connecting', (): Target[] => [stalledTarget()]],
+])('sends a client that is %s to a new target, with its first bytes', async (_state, targets) => {
+  useFakeClock();
+  const { forwarder, open } = await start([]);
+  forwarder.setTargets(targets());
+  const echo = text(open().end('hello'));
+  await until(() => forwarder.stats().waiting === 1, 'the client');
+  forwarder.setTargets([(await startMember('new', socket => socket.pipe(socket))).target]);
+  expect(await echo).toBe('hello');
+});
+
+test('ends a hold after a bounded time, and leaves forwarded connections open', async () => {
+  useFakeClock();
+  const { forwarder, open } = await start([await startMember('a')]);
+  await greeting(open());
+  forwarder.setTargets([]);
+  const held = open();
+  await until(() => forwarder.stats().waiting === 1, 'the hold');
+  vi.advanceTimersByTime(HOLD_MS);
+  await expect(greeting(held)).rejects.toThrow('ECONNRESET');
+  expect(forwarder.stats()).toMatchObject({ open: 1, waiting: 0, expired: 1 });
+});
+
+test.each([
+  ['is still sending', 32 * MIB, 1],
+  ['has closed its half', MIB / 4, MIB / 4],
+])("disconnecting a client that %s discards the kernel's queue", async (_state, size, read) => {
+  const old = await startMember('old', () => {});
+  const { forwarder, open } = await start([await startMember('new'), old]);
+  await greeting(open());
+  const client = open().end(Buffer.alloc(size)).resume();
+  await until(() => forwarder.stats().sentBytes >= read && unsentBytes(old) > 0, 'a backlog');
+  expect(forwarder.stats().sentBytes).toBeLessThan(32 * MIB);
+
+  expect(forwarder.disconnect(({ cluster }) => cluster === 'old')).toBe(1);
+  await until(() => client.destroyed, 'the reset');
+  expect(unsentBytes(old)).toBe(0);
+  expect(forwarder.stats()).toMatchObject({ open: 1, disconnected: 1 });
+});
+
+test('drains evenly, and a repeated call postpones nothing', async () => {
+  useFakeClock();
+  const { forwarder, open } = await start([await startMember('a')]);
+  await Promise.all([open(), open(), open(), open()].map(greeting));
+  for (const left of [3, 2, 1, 0]) {
+    forwarder.drain(() => true, 4_000);
+    vi.advanceTimersByTime(1_000);
+    expect(forwarder.stats()).toMatchObject({ open: left, disconnected: 4 - left });
+  }
+});
+
+test('rejects connections over the limit, and warns once', async () => {
+  const { forwarder, open, log } = await start([await startMember('a')], 1);
+  const first = open();
+  await greeting(first);
+  expect([await text(open()), await text(open())]).toEqual(['', '']);
+  expect(forwarder.stats()).toMatchObject({ accepted: 1, rejected: 2 });
+  expect(log).toEqual([expect.stringContaining('raise --max-connections')]);
+
+  first.resetAndDestroy();
+  await until(() => forwarder.stats().open === 0, 'a free place');
+  expect(await greeting(open())).toBe('a');
+});
