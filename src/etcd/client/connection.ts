@@ -248,6 +248,11 @@ export class EtcdConnection {
     return true;
   }
 
+  /** Logs in if necessary. The token is empty without a user, or while auth is disabled. */
+  currentToken(): Promise<string> {
+    return this.#token.current();
+  }
+
   /** Makes the next call or stream authenticate again. */
   dropToken(): void {
     this.#token.drop();

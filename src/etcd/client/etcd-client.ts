@@ -80,6 +80,11 @@ export class EtcdClient extends EtcdConnection {
     return new EtcdClient(this.optionsWith({ user, password }));
   }
 
+  /** Like `as`, for a token that is never renewed. */
+  withToken(initialToken: string): EtcdClient {
+    return new EtcdClient(this.optionsWith({ user: undefined, password: undefined, initialToken }));
+  }
+
   /**
    * A client of the same cluster that uses less CPU per call, for tens of thousands of requests of
    * a few KiB each. It is closed with this client.
@@ -307,6 +312,11 @@ export class EtcdClient extends EtcdConnection {
     // AlarmRequest: 1 action (DEACTIVATE), 2 memberID, 3 alarm (NOSPACE).
     const request = new Writer().uintField(1, 2).int64Field(2, memberId).uintField(3, 1);
     await this.call('Maintenance/Alarm', request.finish(), AS_BYTES);
+  }
+
+  /** Lists the alarms, which etcd does through its raft log, for any user and even when it is full. */
+  async addRaftEntry(): Promise<void> {
+    await this.call('Maintenance/Alarm', EMPTY_BYTES, AS_BYTES, READ_ONLY);
   }
 
   status(): Promise<pb.StatusResponse> {

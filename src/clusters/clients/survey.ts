@@ -1,0 +1,118 @@
+import {
+  type ByteString,
+  EMPTY_BYTES,
+  fromByteString,
+  toByteString,
+} from '../../base/model/bytes.ts';
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { leaseDetails, leaseIds } from '../../etcd/client/leases.ts';
+import { DEFAULT_NAMESPACE_KEY, KUBERNETES_PREFIX } from '../kubernetes.ts';
+import {
+  classifyLeasedKeys,
+  folderOf,
+  type LeasedKey,
+  type LeaseUses,
+  needsValue,
+} from './leased-keys.ts';
+
+/* Finds out what a cluster's clients use it for. It reads no range, and adds no raft entry. */
+
+const MAX_LEASES = 2_000;
+const MAX_KEYS = 50_000;
+const MAX_VALUES = 200;
+const MAX_VALUE_BYTES = 4_096;
+const IN_FLIGHT = 8;
+/** A longer lease expires data, or outlasts a failover anyway. */
+const MAX_SESSION_SECONDS = 600;
+/** Without high availability, Vault takes no lock. */
+const VAULT_KEY = '/vault/core/seal-config' as ByteString;
+
+/** Prefixes are those at the standby. */
+export interface ClientSurvey extends LeaseUses {
+  readonly isKubernetes: boolean;
+  /** True if some leases were not examined: there are too many, or the user may not read them. */
+  readonly isPartial: boolean;
+}
+
+/** How the surveyed cluster holds the pair's data. The functions return undefined for other keys. */
+interface View {
+  readonly fromSource: (key: ByteString) => ByteString | undefined;
+  readonly toStandby: (key: ByteString) => ByteString | undefined;
+  readonly maxTtl: number;
+}
+
+/** Surveys a source, or a replica's standby. */
+export function surveyClients(client: EtcdClient, filter?: KeyFilter): Promise<ClientSurvey> {
+  const toStandby: View['toStandby'] = key => (filter ? filter.map(key) : key);
+  const fromSource: View['fromSource'] = key => toStandby(key) && key;
+  return survey(client, { fromSource, toStandby, maxTtl: MAX_SESSION_SECONDS });
+}
+
+/** Surveys the source's clients through a mirror's standby, where no TTL is below `ttlFloor`. */
+export function surveyMirroredClients(
+  client: EtcdClient,
+  filter: KeyFilter,
+  ttlFloor: number,
+): Promise<ClientSurvey> {
+  return survey(client, {
+    fromSource: key => filter.map(key),
+    toStandby: key => (filter.isTarget(key) ? key : undefined),
+    maxTtl: Math.max(MAX_SESSION_SECONDS, ttlFloor),
+  });
+}
+
+async function survey(client: EtcdClient, view: View): Promise<ClientSurvey> {
+  const has = async (sourceKey: ByteString): Promise<boolean> => {
+    const key = view.fromSource(sourceKey);
+    return key !== undefined && (await readValue(client, key)) !== undefined;
+  };
+  const isKubernetes = await has(DEFAULT_NAMESPACE_KEY);
+  const ignored = isKubernetes ? view.fromSource(KUBERNETES_PREFIX) : undefined;
+  const { found, isPartial } = await sampleLeasedKeys(client, view.maxTtl);
+  const keys: LeasedKey[] = [];
+  const values = new Map<ByteString, string>();
+  for (const each of found) {
+    const key = view.toStandby(each.key);
+    if (key === undefined || (ignored !== undefined && each.key.startsWith(ignored))) continue;
+    keys.push({ key, lease: each.lease });
+    if (needsValue(each) && !values.has(folderOf(key)) && values.size < MAX_VALUES)
+      values.set(folderOf(key), (await readValue(client, each.key)) ?? '');
+  }
+  const uses = classifyLeasedKeys(keys, values);
+  const applications = new Set(uses.applications);
+  if (await has(VAULT_KEY)) applications.add('Vault');
+  return { ...uses, applications: [...applications], isKubernetes, isPartial };
+}
+
+async function sampleLeasedKeys(
+  client: EtcdClient,
+  maxTtl: number,
+): Promise<{ readonly found: readonly LeasedKey[]; readonly isPartial: boolean }> {
+  const ids = await unlessDenied(leaseIds(client));
+  if (ids === undefined) return { found: [], isPartial: true };
+  const stride = Math.ceil(ids.length / MAX_LEASES);
+  const found: LeasedKey[] = [];
+  let isPartial = stride > 1;
+  let keysLeft = MAX_KEYS;
+  const sample = ids.filter((_, i) => i % stride === 0);
+  await inParallel(sample, IN_FLIGHT, async lease => {
+    const details = keysLeft > 0 ? await leaseDetails(client, lease) : undefined;
+    const keys = details?.keys.slice(0, keysLeft) ?? [];
+    isPartial ||= keys.length !== details?.keys.length;
+    keysLeft -= keys.length;
+    if (details && details.granted <= maxTtl) for (const key of keys) found.push({ key, lease });
+  });
+  return { found, isPartial };
+}
+
+/** Returns the start of the value, or undefined if the key is missing or may not be read. */
+async function readValue(client: EtcdClient, key: ByteString): Promise<string | undefined> {
+  const response = await unlessDenied(
+    client.range({ key: fromByteString(key), serializable: true }),
+  );
+  const [found] = response?.kvs ?? [];
+  return found && toByteString((found.value ?? EMPTY_BYTES).subarray(0, MAX_VALUE_BYTES));
+}
