@@ -13,7 +13,7 @@ import {
   type TlsMaterial,
 } from './tls-files.ts';
 
-const PROBE_TIMEOUT_MS = 2_000;
+export const PROBE_TIMEOUT_MS = 2_000;
 /**
  * How long to wait for a rejection. In TLS 1.3, the server verifies the client certificate after
  * the client has completed its handshake.
@@ -54,6 +54,25 @@ export async function serverCertificate(
   material: TlsMaterial,
 ): Promise<X509Certificate | undefined> {
   return (await handshake(targetOf(url), material)).certificate;
+}
+
+/** The outcome of a handshake. A field is undefined if the handshake did not show it. */
+export interface HandshakeOutcome {
+  readonly certificate: X509Certificate | undefined;
+  /** Whether the client's CAs vouch for the server's certificate, whatever its names. */
+  readonly trustsServer: boolean | undefined;
+  readonly acceptsClient: boolean | undefined;
+}
+
+/** Finds out whether a client with this material and the server would accept each other. */
+export async function tryHandshake(url: string, material: TlsMaterial): Promise<HandshakeOutcome> {
+  const anyName = { ...material, checkServerIdentity: () => undefined };
+  const { certificate, verifyError, error, isAccepted } = await handshake(targetOf(url), anyName);
+  return {
+    certificate,
+    trustsServer: certificate && verifyError === undefined,
+    acceptsClient: ALERT.test(error ?? '') ? false : isAccepted,
+  };
 }
 
 /**
@@ -146,6 +165,8 @@ interface HandshakeResult {
   /** Why OpenSSL or the host name check rejected the server's certificate. */
   verifyError?: string | undefined;
   error?: string;
+  /** Set if the server has sent data, as an HTTP/2 server does once it has accepted the client. */
+  isAccepted?: true;
   /**
    * The local address, set if the server closed the connection after the handshake without an
    * alert.
@@ -198,7 +219,10 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Handshak
       result.isTls ||= ALERT.test(result.error);
       done();
     });
-    socket.once('data', done);
+    socket.once('data', () => {
+      result.isAccepted = true;
+      done();
+    });
     socket.once('end', dropped);
     socket.once('close', done);
   });
