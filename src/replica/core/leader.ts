@@ -10,7 +10,7 @@ import { InjectionQueue, withinLimits } from './injections.ts';
 import { LogMap } from './log-map.ts';
 import { PendingReads } from './pending-reads.ts';
 import type { Progress } from './progress.ts';
-import { PromotionState } from './promotion-state.ts';
+import { type KeptWatches, PromotionState } from './promotion-state.ts';
 import { resetIndexAfter } from './skip-revisions.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
 import type {
@@ -242,6 +242,10 @@ export class Leader {
     return this.#promotion.owed;
   }
 
+  get keepsHistory(): boolean {
+    return this.#promotion.keepsHistory;
+  }
+
   /**
    * True if a failover may have lost writes that the standby's watchers have to find out about, and
    * `decideReset` has not taken effect yet. The "reset" cancels their watches.
@@ -380,10 +384,13 @@ export class Leader {
    * record is on disk.
    *
    * @param revisionsToSkip how many revisions to skip afterwards with `addRevisionSkips`
-   * @param keepWatches true if no reset is to follow them
    */
-  endReplication(revisionsToSkip = 0, keepWatches = false, ending: Ending = PROMOTED): LeaderReady {
-    this.#promotion.requestEnd(revisionsToSkip, keepWatches, ending);
+  endReplication(
+    revisionsToSkip = 0,
+    kept: KeptWatches = 'none',
+    ending: Ending = PROMOTED,
+  ): LeaderReady {
+    this.#promotion.requestEnd(revisionsToSkip, kept, ending);
     this.#requestNextRecord();
     return this.#ready();
   }

@@ -1,6 +1,12 @@
 import { type Ending, PROMOTED, rehearsingSince } from './ending.ts';
 
 /**
+ * Which watches a failover leaves working: none, those that are open at the standby
+ * (--keep-watches), or also those that resume from a revision of the source (--skip-compaction).
+ */
+export type KeptWatches = 'none' | 'open' | 'all';
+
+/**
  * The progress of a promotion in replica mode, stored on disk under these field names as part of
  * the leader's record (../records/leader-record.ts).
  */
@@ -25,6 +31,8 @@ export interface PromotionRecord {
    * The index at which the log restarted with a snapshot of the standby, to cancel those watches.
    */
   readonly resetIndex?: number;
+  /** True if no compaction follows the skipped revisions. */
+  readonly keepsHistory?: boolean;
   /** The Unix time at which a rehearsal began. Read it through `endingIn`. */
   readonly rehearsalMs?: number;
 }
@@ -45,6 +53,7 @@ export class PromotionState {
   owed: number;
   isResetDue: boolean;
   resetIndex: number | undefined;
+  keepsHistory: boolean;
   /** Set as soon as the end is requested. */
   ending: Ending | undefined;
   /** True if the next record should end replication. */
@@ -58,6 +67,7 @@ export class PromotionState {
     this.owed = owed;
     this.isResetDue = isResetDue;
     this.resetIndex = resetIndex;
+    this.keepsHistory = record.keepsHistory === true;
     this.ending = endingIn(record);
   }
 
@@ -66,11 +76,12 @@ export class PromotionState {
     return this.owed > 0 || this.isResetDue;
   }
 
-  requestEnd(owed: number, keepWatches: boolean, ending: Ending): void {
+  requestEnd(owed: number, kept: KeptWatches, ending: Ending): void {
     this.ending = ending;
     this.wantsEnd = true;
     this.owed = owed;
-    this.isResetDue = owed > 0 && !keepWatches;
+    this.isResetDue = owed > 0 && kept === 'none';
+    this.keepsHistory = kept === 'all';
   }
 
   markReset(index: number): void {
@@ -85,12 +96,13 @@ export class PromotionState {
    */
   record(ended = this.ended): PromotionRecord {
     if (ended === undefined) return {};
-    const { owed, isResetDue, resetIndex, ending } = this;
+    const { owed, isResetDue, resetIndex, keepsHistory, ending } = this;
     return {
       ended,
       ...(owed > 0 && { owed }),
       ...((isResetDue || owed > 0) && { isResetDue }),
       ...(resetIndex !== undefined && { resetIndex }),
+      ...(keepsHistory && { keepsHistory }),
       ...(ending?.kind === 'rehearsal' && { rehearsalMs: ending.startedMs }),
     };
   }

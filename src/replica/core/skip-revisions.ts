@@ -47,6 +47,31 @@ export function estimateLostRevisions(rate = 0, silentSeconds = 0): LostRevision
 }
 
 /**
+ * An old source that returns takes one revision for each lease that expires there. Its watchers can
+ * continue after a failback only if those revisions were skipped too.
+ */
+const EXPIRY_REVISIONS = 10_000;
+
+/**
+ * Returns what a failover with --skip-compaction skips. It sends no snapshot, so its entries must
+ * also pass the revisions of a rehearsal that it has ended.
+ */
+export function skipForWatchers(
+  { skipped, excess }: LostRevisions,
+  rehearsed: number,
+): LostRevisions {
+  const needed = Math.max(skipped + excess, rehearsed);
+  // A rehearsal without that option has itself skipped more than MAX_SKIPPED_REVISIONS.
+  const count = Math.min(needed + EXPIRY_REVISIONS, MAX_SKIPPED_REVISIONS + RESET_REVISIONS);
+  return { skipped: count, excess: Math.max(0, needed - count) };
+}
+
+/** Returns the key that exists only in skipped revisions. */
+export function skippingKey(checkpointPrefix: string): Uint8Array {
+  return Buffer.from(`${checkpointPrefix}revision`);
+}
+
+/**
  * Returns the raft index of the snapshot that cancels the watches. It raises the index as far as the
  * revision, because a watch source takes a revision that outruns the index for a restored backup.
  */
@@ -66,6 +91,8 @@ export interface SkipRevisionsOptions extends SourceAlarms {
   readonly revision: number;
   /** The key that is written repeatedly to raise the revision, and deleted at the end. */
   readonly key: Uint8Array;
+  /** True to leave out the compaction. */
+  readonly keepsHistory?: boolean;
 }
 
 /**
@@ -84,7 +111,7 @@ export function skipRevisions(options: SkipRevisionsOptions): readonly Uint8Arra
     ...clearNoSpace(options),
     ...puts,
     request(DELETE, keyRequest),
-    request(COMPACTION, compaction),
+    ...(options.keepsHistory ? [] : [request(COMPACTION, compaction)]),
   ];
 }
 

@@ -12,6 +12,7 @@ import type { FencedMember } from '../adoption/running-cluster.ts';
 import type { ClientPort } from '../peer/client-ports.ts';
 import type { PlannedCluster } from '../records/switchover-record.ts';
 import { deletePromotionKey } from '../recovery/promotion-key.ts';
+import { correctWatchers } from './correct-watchers.ts';
 import { nextLearnerProblem } from './next-learner.ts';
 import { readPromoted, seedingProblems } from './promoted.ts';
 import { saveV2Keys, V2_KEYS_FILE } from './v2-keys.ts';
@@ -55,5 +56,6 @@ export async function saveFencedSource(context: Context, options: SaveOptions): 
   const problem = await nextLearnerProblem(context, { cluster, leader: state.leader, signal });
   if (problem !== undefined) throw new SyncerError('FAILBACK_FAILED', problem);
   await orAborted(deletePromotionKey(promoted, context.config), signal);
-  return saved;
+  const correcting = correctWatchers(promoted, context.config.checkpointPrefix, saved, signal);
+  return (await orAborted(correcting, signal)) ? { ...saved, watches_continue: true } : saved;
 }

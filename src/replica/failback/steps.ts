@@ -123,7 +123,8 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   }
 
   logCompletion(): void {
-    this.#logger.info(this.#saved, "failback complete; restart the old source's clients");
+    const clients = this.#saved?.watches_continue ? 'writers' : 'clients';
+    this.#logger.info(this.#saved, `failback complete; restart the old source's ${clients}`);
   }
 
   logInterruption(): void {

@@ -23,6 +23,8 @@ import {
   type LostRevisions,
   putAsRoot,
   type SourceAlarms,
+  skipForWatchers,
+  skippingKey,
   skipRevisions,
 } from '../core/skip-revisions.ts';
 import { ClientPorts, hasCorruptAlarm } from '../peer/client-ports.ts';
@@ -36,6 +38,7 @@ import type { ReplicaSession } from '../session/session.ts';
 import { Announcement } from './announcement.ts';
 import { isLogComplete } from './failover-blocker.ts';
 import { readLeasesToExtend } from './granted-leases.ts';
+import { detectKubernetes } from './primary-entry.ts';
 import type { Promotable } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { saveFirstBase } from './standby-base.ts';
@@ -165,6 +168,10 @@ export class PromotableStandby implements Promotable {
     return this.#session.node.leader.ending;
   }
 
+  get keepsHistory(): boolean {
+    return this.#session.node.leader.keepsHistory;
+  }
+
   get undoNotes(): readonly string[] | undefined {
     return this.followsRehearsal ? this.#session.options.undo?.()?.notes : undefined;
   }
@@ -196,6 +203,10 @@ export class PromotableStandby implements Promotable {
 
   async proveReady(signal: AbortSignal): Promise<readonly Problem[]> {
     return await this.#session.readiness.prove('majority', signal);
+  }
+
+  async hasKubernetesData(signal: AbortSignal): Promise<boolean> {
+    return await detectKubernetes(this.#context, this.#session.clientPorts, signal);
   }
 
   async checkCompaction(signal: AbortSignal): Promise<readonly string[]> {
@@ -309,18 +320,21 @@ export class PromotableStandby implements Promotable {
   async endReplication(
     isSourceLost: boolean,
     signal: AbortSignal,
-    { keepWatches = false, rehearsal = false } = {},
+    { keepWatches = false, skipCompaction = false, rehearsal = false } = {},
   ): Promise<LostRevisions | undefined> {
     // Only an undo leads without a source.
     const isOffline = !this.isLeading || this.#session.isDisconnected;
     if (isSourceLost && isOffline && !rehearsal) await this.#disconnect();
-    const lost = isSourceLost ? await this.#lostRevisions() : undefined;
-    if (lost !== undefined && (keepWatches || lost.excess > 0))
+    const kept = skipCompaction ? 'all' : keepWatches ? 'open' : 'none';
+    let lost = isSourceLost ? await this.#lostRevisions() : undefined;
+    if (lost !== undefined && skipCompaction && !rehearsal)
+      lost = skipForWatchers(lost, await this.#rehearsedRevisions(signal));
+    if (lost !== undefined && (kept !== 'none' || lost.excess > 0))
       await this.#announcement.markMisleading();
     await this.#session.node.promotion.end(
       lost?.skipped ?? 0,
       AbortSignal.any([signal, this.#session.ended]),
-      keepWatches,
+      kept,
       rehearsal ? rehearsingSince(Date.now()) : PROMOTED,
     );
     return lost;
@@ -349,9 +363,6 @@ export class PromotableStandby implements Promotable {
         : [this.#announcement.encode(cause)]),
     ];
     try {
-      const what = 'skip revisions';
-      const read = (): Promise<number> =>
-        retry(() => this.standbyRevision(), { logger, signal: until, what });
       await node.promotion.commitFirst(
         () => encodePromotionMark(this.#session.cluster, learner.clusterId),
         until,
@@ -360,7 +371,7 @@ export class PromotableStandby implements Promotable {
       this.#hasMarked = true;
       await this.#settleMembers(until);
       await node.promotion.skipRevisions(
-        read,
+        () => this.#awaitRevision(until),
         (revision, count) => this.#skipRevisions(revision, count),
         until,
       );
@@ -448,19 +459,34 @@ export class PromotableStandby implements Promotable {
     return estimateLostRevisions(await lastCaughtUp.rate(), sinceMs / 1_000);
   }
 
+  /** Returns how far a rehearsal's clients may be ahead of the standby. */
+  async #rehearsedRevisions(signal: AbortSignal): Promise<number> {
+    const seen = this.#session.options.undo?.()?.seenRevision;
+    if (seen === undefined) return 0;
+    return seen - (await this.#awaitRevision(AbortSignal.any([signal, this.#session.ended])));
+  }
+
+  #awaitRevision(signal: AbortSignal): Promise<number> {
+    const { logger } = this.#context;
+    return retry(() => this.standbyRevision(), { logger, signal, what: 'skip revisions' });
+  }
+
   async #skipRevisions(revision: number, count: number): Promise<readonly Uint8Array[]> {
     const { config, logger } = this.#context;
     this.#revisionAtEnd = revision;
     await this.#storeCommonRevision(stored => revision - this.#countUncommitted(stored));
     logger.info({ revision, count }, 'skipping revisions that the source may have issued');
-    const key = Buffer.from(`${config.checkpointPrefix}revision`);
-    const { ending } = this;
+    const key = skippingKey(config.checkpointPrefix);
+    const { ending, keepsHistory } = this;
     const isRehearsal = ending?.kind === 'rehearsal';
     // The mark takes one revision.
     const from = revision + Number(isRehearsal);
     this.#skippedTo = from + count;
     const marks = isRehearsal ? this.#markRehearsal(ending, revision) : [];
-    return [...marks, ...skipRevisions({ count, revision: from, key, ...this.#alarms })];
+    return [
+      ...marks,
+      ...skipRevisions({ count, revision: from, key, keepsHistory, ...this.#alarms }),
+    ];
   }
 
   /** Returns the entries that let `promote --standby-only` recognize a rehearsal's data. */

@@ -66,6 +66,10 @@ export interface Promotable {
   readonly watchResetFailure: string | undefined;
   /** The result of the latest readiness check. */
   readonly problems: readonly Problem[];
+  /** True once replication has ended with --skip-compaction, in this process or an earlier one. */
+  readonly keepsHistory: boolean;
+  /** See `detectKubernetes`. */
+  hasKubernetesData(signal: AbortSignal): Promise<boolean>;
   /** See `checkStandbyCompaction`. */
   checkCompaction(signal: AbortSignal): Promise<readonly string[]>;
   /** See `Announcement.prepare`. */
@@ -109,7 +113,7 @@ export interface Promotable {
   endReplication(
     isSourceLost: boolean,
     signal: AbortSignal,
-    options?: Pick<PromotionRequest, 'keepWatches' | 'rehearsal'>,
+    options?: Pick<PromotionRequest, 'keepWatches' | 'skipCompaction' | 'rehearsal'>,
   ): Promise<LostRevisions | undefined>;
   /** Resolves once a real member leads, and the virtual members have been removed. */
   transferLeadership(signal: AbortSignal): Promise<void>;

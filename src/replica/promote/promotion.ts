@@ -4,6 +4,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
+import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../server/promotion/source-wait.ts';
 import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import type {
@@ -22,6 +23,7 @@ import {
   isUnseeded,
 } from './failover-blocker.ts';
 import type { Promotable } from './promotable.ts';
+import { AFFECTED_WATCHERS, describeRehearsedWatches } from './rehearsed-watches.ts';
 import { assessSourceUse, describeWrite } from './source-use.ts';
 
 const ALARM_TIMEOUT_MS = 2_000;
@@ -63,7 +65,7 @@ export interface ReplicaPromotionOptions {
  * use the standby see a pause of a few tenths of a second.
  *
  * If source writes may be lost, the standby also skips the revisions that those writes may have
- * used, and cancels its clients' watches, except with --keep-watches.
+ * used, and cancels its clients' watches, except as `KeptWatches` describes.
  */
 export class ReplicaPromotion implements Promotion {
   readonly request: PromotionRequest;
@@ -164,7 +166,9 @@ export class ReplicaPromotion implements Promotion {
 
   get #warnings(): readonly PromotionIssue[] {
     const { skipped = 0, excess = 0 } = this.#lostRevisions ?? {};
-    const { watchResetFailure, undoNotes = [] } = this.#options.standby;
+    const { watchResetFailure, undoNotes = [], keepsHistory } = this.#options.standby;
+    const { dryRun, rehearsal, skipCompaction } = this.request;
+    const mayLose = !(rehearsal || (this.#isSourceReachable && !this.#hasDirectWrites));
     const texts = [
       this.#hasDirectWrites && 'the source is still receiving writes, which will not be replicated',
       (this.#missedWrites ?? 0) > 0 &&
@@ -173,7 +177,12 @@ export class ReplicaPromotion implements Promotion {
         `only ${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
       watchResetFailure !== undefined &&
         `could not cancel the watches that were open at the standby (${watchResetFailure}), and they may have seen lost writes: restart the standby's clients, API servers first`,
+      (dryRun ? skipCompaction === true : keepsHistory) && mayLose && MAY_KEEP_LOST_WRITES,
+      keepsHistory &&
+        this.#endsRehearsal &&
+        `${AFFECTED_WATCHERS} keeps the test's writes, and misses the source's from that time: restart those, proxies first`,
       skipped > 0 &&
+        !keepsHistory &&
         this.request.keepWatches === true &&
         (this.#endsRehearsal
           ? "--keep-watches does not apply to a failover that ends a rehearsal, because the watches may have seen the test's writes"
@@ -205,6 +214,8 @@ export class ReplicaPromotion implements Promotion {
       if (!isResumed) {
         const mismatch = refuseOtherId(standby.standbyId, this.request.standbyId);
         if (mismatch !== undefined) throw this.#recordBlocker(mismatch);
+        if (this.request.skipCompaction && (await standby.hasKubernetesData(signal)))
+          throw this.#recordBlocker(kubernetesRefusal(this.request));
         if (this.request.dryRun) await this.#options.requireRoom?.();
         else await standby.prepareFailback();
         await (this.request.rehearsal ? this.#drainForRehearsal(signal) : this.#drain(signal));
@@ -256,11 +267,17 @@ export class ReplicaPromotion implements Promotion {
   /** A rehearsal takes the steps of a failover. So must any promotion that its clients could miss. */
   #endReplication(signal: AbortSignal): Promise<LostRevisions | undefined> {
     const { standby } = this.#options;
-    const { rehearsal = false, keepWatches = false, acceptLoss } = this.request;
+    const {
+      rehearsal = false,
+      keepWatches = false,
+      skipCompaction = false,
+      acceptLoss,
+    } = this.request;
     this.#endsRehearsal = acceptLoss && standby.followsRehearsal;
     const mayLose = !this.#isSourceReachable || this.#hasDirectWrites;
     return standby.endReplication(mayLose || rehearsal || this.#endsRehearsal, signal, {
       keepWatches: keepWatches && !this.#endsRehearsal,
+      skipCompaction,
       rehearsal,
     });
   }
@@ -281,6 +298,7 @@ export class ReplicaPromotion implements Promotion {
       // A comparison of hashes would pause the writes of a source member.
       this.#requireReady(await standby.checkReady(signal));
       this.#extraWarnings.push(...(await standby.prepareRehearsal(dryRun, signal)));
+      this.#extraWarnings.push(...describeRehearsedWatches(this.request));
       // A real failover needs no base, so its download does not count.
       this.#startedMs = performance.now();
       this.#step = 'draining';

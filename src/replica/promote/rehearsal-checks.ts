@@ -42,9 +42,7 @@ export async function checkRehearsal(context: Context, session: ReplicaSession):
   };
   return [
     describeReaders(formatCountOf(watchers, 'watcher')),
-    'as in a failover, the standby is compacted, and its open watches are canceled unless --keep-watches is given. A reader that does not list again keeps its last view',
     ...describeLeases((await leaseIds(client)).length, EXTENDED_TTL_SECONDS, access),
-    "the undo lowers the standby's revision, so every client that watches it must disconnect first, including each grpc-proxy. Restart them afterwards, proxies first, and any other reader that remembers a revision",
     session.forwardsWrites &&
       `writes to the standby will no longer be forwarded, and are discarded when the rehearsal ends. Forwarding then stays off until you run ${CONFIRM_CLEANUP}`,
   ].filter(text => text !== false);

@@ -48,6 +48,7 @@ const RECORD = z.object({
   ended: NATURAL.optional(),
   owed: NATURAL.optional(),
   resetIndex: NATURAL.optional(),
+  keepsHistory: z.boolean().optional(),
   rehearsalMs: NATURAL.optional(),
   places: z
     .object({
@@ -88,6 +89,7 @@ export interface RecordSummary {
   readonly members: readonly bigint[];
   /** Present once replication has ended. The standby may not have its own leader yet. */
   readonly ending: Ending | undefined;
+  readonly keepsHistory?: boolean | undefined;
 }
 
 /**
@@ -109,6 +111,7 @@ export async function readRecordSummary(path: string): Promise<RecordSummary | u
       rules === REWRITE_RULES_VERSION ? record.places?.spans.at(-1)?.source : undefined,
     members: MEMBER_IDS.parse(members),
     ending: endingIn(record),
+    keepsHistory: record.keepsHistory,
   };
 }
 

@@ -86,6 +86,7 @@ const SAVED = SAVED_CHANGES.extend({
   users: NATURAL,
   roles: NATURAL,
   cancels_watches: z.boolean(),
+  watches_continue: z.boolean().optional(),
 });
 const FAILBACK = z.object({
   plan: PLAN,

@@ -36,6 +36,8 @@ const PROMOTION = z.object({
   removedId: HEX_ID.optional(),
   /** Later revisions of the standby are its clients' writes. */
   openRevision: NATURAL,
+  /** True after --skip-compaction, whose watchers may stay through the undo. */
+  keepsHistory: z.boolean().optional(),
 });
 
 const PENDING = z.object({

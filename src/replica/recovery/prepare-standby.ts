@@ -19,6 +19,7 @@ import {
   clearNoSpace,
   MAX_SKIPPED_REVISIONS,
   putAsRoot,
+  skippingKey,
   skipRevisions,
   txnAsRoot,
 } from '../core/skip-revisions.ts';
@@ -37,6 +38,8 @@ export interface PreparationOptions {
   readonly clientPorts: ClientPortsOptions;
   readonly revisionsToSkip: number;
   readonly keepWatches: boolean;
+  /** It implies `keepWatches`. */
+  readonly keepsHistory?: boolean;
   /** Called before each mark is proposed. The first one is the point of no return. */
   readonly onMark: (mark: StandbyOnlyMark) => void;
   readonly warn: (text: string) => void;
@@ -104,20 +107,27 @@ export class StandbyPreparation {
   }
 
   async #skipRevisions(from: number): Promise<void> {
-    const { revisionsToSkip, warn } = this.#options;
+    const { revisionsToSkip, keepsHistory = false, warn } = this.#options;
     let revision = await this.#writeKey([]);
     if (revision === from) revision = await this.#writeKey(await this.#findNoSpaceAlarms());
     if (revision === from)
       return warn(
         'the standby rejects writes, so no revisions were skipped: check `etcdctl alarm list`, disarm the alarms, and restart all clients that cache revisions',
       );
-    const key = Buffer.from(`${this.#context.config.checkpointPrefix}revision`);
+    const key = skippingKey(this.#context.config.checkpointPrefix);
     const target = (this.#commonRevision || from) + revisionsToSkip;
     // At least once, because an earlier attempt may have ended before its compaction.
     do {
       const count = Math.min(MAX_SKIPPED_REVISIONS, Math.max(2, target - revision));
       await this.#leader.commit(
-        skipRevisions({ count, revision, key, sourceMembers: [], requestId: this.#requestId }),
+        skipRevisions({
+          count,
+          revision,
+          key,
+          keepsHistory,
+          sourceMembers: [],
+          requestId: this.#requestId,
+        }),
       );
       revision += count;
     } while (revision < target);
@@ -172,6 +182,10 @@ export class StandbyPreparation {
       const text = `an interrupted attempt may have sent a snapshot to ${namesOf(absent)}, and no newer one could be made (${failure ?? 'it has just returned'}): start that member or fix the cause, and run the same command again`;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);
     }
+    if (keepWatches && isSent)
+      warn(
+        `an interrupted promotion may have sent a snapshot to ${namesOf(absent)}, so the others needed one too, which cancels all watches: restart the clients that do not list again, proxies first`,
+      );
     if (isAdvised && !isSent)
       warn(
         `an interrupted promotion may have sent a snapshot to ${namesOf(absent)}: replace that member instead of starting it`,

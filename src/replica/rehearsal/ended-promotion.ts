@@ -14,11 +14,23 @@ export async function readPromotion(dataDir: DataDir): Promise<PromotionToUndo |
     members = [],
     lastTerm: term = 0,
     leader: removedId,
+    keepsHistory,
   } = (await readRecordSummary(dataDir.standby)) ?? {};
   const facts = await readPromotionFacts(dataDir);
   const virtualUrls = facts.urlsByMember ?? facts.virtualUrls?.map(url => [url]) ?? [];
   const openRevision = facts.openRevision ?? facts.commonRevision ?? 0;
-  return clusters && { ...clusters, learner, members, term, removedId, virtualUrls, openRevision };
+  return (
+    clusters && {
+      ...clusters,
+      learner,
+      members,
+      term,
+      removedId,
+      virtualUrls,
+      openRevision,
+      keepsHistory,
+    }
+  );
 }
 
 /**

@@ -29,6 +29,7 @@ import type { Ending } from '../core/ending.ts';
 import { type ClientPort, countWatchers } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
+import { RESTART_AFTER_UNDO } from '../promote/rehearsed-watches.ts';
 import type { PendingUndo, PromotionToUndo } from '../records/undo-record.ts';
 import { newMarkedId } from '../requests/write-hold.ts';
 import { logInAtDestination } from '../setup/destination.ts';
@@ -189,10 +190,8 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
 
   using clients = await logIn(context, peers, responding);
   const { client } = required(clients.all[0], "a member's client");
-  const watchers = await countLastingWatchers(
-    clients.all.map(({ port }) => port),
-    request.signal,
-  );
+  const ports = clients.all.map(({ port }) => port);
+  const watchers = promotion.keepsHistory ? 0 : await countLastingWatchers(ports, request.signal);
   if (watchers > 0) blockers.push(describeOpenWatches(watchers));
   const databaseBytes = toNumber((await client.status()).dbSize);
   const shortage = await diskSpaceShortage(config.dataDir.path, databaseBytes);
@@ -207,7 +206,9 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
     blockers,
     warnings: [
       ...warnings,
-      "the standby returns to the source's revisions: restart any client that has used it",
+      promotion.keepsHistory
+        ? RESTART_AFTER_UNDO
+        : "the standby returns to the source's revisions: restart any client that has used it",
     ],
   };
 }

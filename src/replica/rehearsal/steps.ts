@@ -9,8 +9,8 @@ import { findObjection, guardOverwrite, type Objection } from '../../clusters/ov
 import type { Roles } from '../../clusters/primary/record.ts';
 import type { RunContext } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
-import { saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
+import { saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
 import { confirmationOf, leaveTrace } from '../adoption/trace.ts';
@@ -327,9 +327,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     const from = required(this.#fenced, 'the fenced member');
     if (!this.#mayHaveShrunk) await this.#copy(from, signal);
     this.#revision = Math.max(this.#saved?.revision ?? 0, from.revision);
-    const watchers = this.#isFailover
-      ? 0
-      : await countLastingWatchers(this.#adopted.clientPorts, signal);
+    const watchers =
+      this.#isFailover || this.#options.promotion.keepsHistory
+        ? 0
+        : await countLastingWatchers(this.#adopted.clientPorts, signal);
     this.#mayHaveClients = this.#isFailover;
     this.#isOffline = this.#isFailover && !this.#host.isReceiving;
     if (watchers > 0 && !this.#mayHaveClients)

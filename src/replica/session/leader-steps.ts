@@ -6,6 +6,7 @@ import { encodeNoOp } from '../core/adoption.ts';
 import type { Ending } from '../core/ending.ts';
 import type { Leader } from '../core/leader.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
+import type { KeptWatches } from '../core/promotion-state.ts';
 import { leadershipOf } from '../core/terms.ts';
 import type { LeaderReady } from '../core/types.ts';
 import type { SnapshotSupply } from '../seeding/snapshot-supply.ts';
@@ -67,15 +68,15 @@ export class LeaderSteps {
    * Ends replication for good. Later client writes wait for the standby's own leader.
    *
    * @param revisionsToSkip how many revisions `skipRevisions` must skip before those writes
-   * @param keepWatches true if `resetWatches` is to do nothing, also in a later process
+   * @param kept also binds a later process
    */
   async end(
     revisionsToSkip: number,
     signal: AbortSignal,
-    keepWatches = false,
+    kept: KeptWatches = 'none',
     ending?: Ending,
   ): Promise<void> {
-    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip, keepWatches, ending));
+    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip, kept, ending));
     await this.#host.stepped.until(() => this.#leader.hasEndedReplication, { signal });
   }
 

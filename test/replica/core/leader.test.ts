@@ -327,7 +327,7 @@ describe('after a failover, the log restarts with a snapshot of the standby', ()
 
   test('unless the watches are kept, which a restart remembers', () => {
     const { standby, life: instance, directory } = settled();
-    instance.take(instance.leader.endReplication(1_000, true));
+    instance.take(instance.leader.endReplication(1_000, 'open'));
     instance.write();
     standby.instances = [];
     const { leader } = standby.start(directory);

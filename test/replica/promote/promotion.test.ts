@@ -99,6 +99,9 @@ class CaughtUpStandby implements Promotable {
     this.done.push('release');
   }
 
+  keepsHistory = false;
+  hasKubernetesData = async () => false;
+
   async endReplication(isSourceLost: boolean) {
     this.done.push(isSourceLost ? 'end without a source' : 'end');
     this.hasEndedReplication = true;

@@ -109,6 +109,8 @@ export interface SavedData {
   readonly roles: number;
   /** False if a watch that was open at the old source may miss events without an error. */
   readonly cancels_watches: boolean;
+  /** True if they get every write since a failover with --skip-compaction. */
+  readonly watches_continue?: boolean | undefined;
 }
 
 /** The plan of a failback. */

@@ -1,0 +1,19 @@
+import type { PromotionRequest } from '../../server/promotion/types.ts';
+
+/**
+ * A watch moves on only when it receives an event. The others still wait at a revision that both
+ * clusters share, so a member that installs the source's snapshot sends them what they have missed.
+ */
+export const AFFECTED_WATCHERS =
+  'a watcher that has started or received a change while the standby was writable';
+
+export const RESTART_AFTER_UNDO = `open watches continue after the undo, but ${AFFECTED_WATCHERS} is ahead of the source, and silently misses changes: restart those afterwards, proxies first`;
+
+/** Says what a rehearsal and its undo do to the standby's watchers. */
+export function describeRehearsedWatches({ skipCompaction }: PromotionRequest): readonly string[] {
+  if (skipCompaction) return [RESTART_AFTER_UNDO];
+  return [
+    'as in a failover, the standby is compacted, and its open watches are canceled unless --keep-watches is given. A reader that does not list again keeps its last view, which --skip-compaction avoids',
+    "the undo lowers the standby's revision, so every client that watches it must disconnect first, including each grpc-proxy. Restart them afterwards, proxies first, and any other reader that remembers a revision",
+  ];
+}
