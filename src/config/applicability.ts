@@ -1,7 +1,9 @@
+import { isAbsolute } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import { configurationOf, flagsOf } from '../base/model/configuration.ts';
 import type { LoadedConfig, Setting } from './load.ts';
 import { describeNeed } from './option.ts';
+import { NO_FENCE } from './options/promotion.ts';
 import { type Config, OPTIONS, type OptionName } from './options.ts';
 
 /*
@@ -41,6 +43,8 @@ export function mismatchOf(setting: Setting, config: Config): Mismatch | undefin
     if (!isSet(value)) return undefined;
     return { isRefused: true, text: `${subject} cannot be used with ${flags}: ${reason}` };
   }
+  if (option.placeholder === '<program>' && value !== NO_FENCE && !isAbsolute(String(value)))
+    return { isRefused: true, text: `${subject} must be an absolute path` };
   const { needs } = option;
   if (needs === undefined) return undefined;
   const other = config[needs.option as OptionName];

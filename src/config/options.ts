@@ -5,6 +5,7 @@ import { HA_OPTIONS } from './options/ha.ts';
 import { HTTP_OPTIONS } from './options/http.ts';
 import { LEARNER_OPTIONS } from './options/learner.ts';
 import { PROGRAM_OPTIONS } from './options/program.ts';
+import { PROMOTION_OPTIONS } from './options/promotion.ts';
 import { REPLICA_OPTIONS } from './options/replica.ts';
 import { REPLICATION_OPTIONS } from './options/replication.ts';
 import { SOURCE_OPTIONS } from './options/source.ts';
@@ -19,6 +20,7 @@ const GROUPS = {
   'Mode, and the standby in replica mode': REPLICA_OPTIONS,
   'What is replicated, and how': REPLICATION_OPTIONS,
   'Scheduled checks': CHECKS_OPTIONS,
+  Promotion: PROMOTION_OPTIONS,
   'High availability': HA_OPTIONS,
   'HTTP port': HTTP_OPTIONS,
   'Data directory, logging and general options': PROGRAM_OPTIONS,
@@ -31,6 +33,7 @@ const ROWS = {
   ...REPLICA_OPTIONS,
   ...REPLICATION_OPTIONS,
   ...CHECKS_OPTIONS,
+  ...PROMOTION_OPTIONS,
   ...HA_OPTIONS,
   ...HTTP_OPTIONS,
   ...PROGRAM_OPTIONS,

@@ -17,9 +17,12 @@ interface Setting extends Pick<RawSetting, 'origin'> {
 }
 
 /** These say how a process was invoked, and not what it replicates. */
-const NOT_STORED: readonly OptionName[] = ['config', 'httpUrl', 'logLevel', 'logFormat'];
+const NOT_STORED: readonly OptionName[] = ['httpUrl', 'logLevel', 'logFormat'];
 
-/** Returns the file's text, with absolute paths and without passwords. */
+/**
+ * Returns the file's text, with absolute paths and without passwords. Its key `config` is never
+ * loaded: it tells `promote` where to look for later edits.
+ */
 export function storedOptionsText(settings: readonly Setting[]): string {
   const entries = settings
     .filter(({ name, origin }) => origin !== 'default' || name === 'dataDir')
@@ -53,7 +56,7 @@ export function serviceFlagsOf(
   const isCovered = (setting: Setting): boolean =>
     setting.origin === 'default' ||
     isInFile(setting) ||
-    [...NOT_STORED, 'dataDir', 'afterPromote'].includes(setting.name) ||
+    [...NOT_STORED, 'config', 'dataDir', 'afterPromote'].includes(setting.name) ||
     // systemd gives the service private copies of the secret files that the configuration names.
     (setting.origin === 'variable' && setting.option.secret === 'file');
   if (config.config === undefined || usesStoredOptions(config) || !settings.every(isCovered))

@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { shellQuote } from '../base/util/shell-quote.ts';
 import type { GivenFlags } from './load.ts';
 import { type Command, isPath, withoutSecret } from './option.ts';
+import { PROMOTION_OPTIONS } from './options/promotion.ts';
 import { OPTIONS, type OptionName } from './options.ts';
 
 /*
@@ -67,6 +68,8 @@ function flagsFor(command: Command, flags: GivenFlags): string[] {
     const option = OPTIONS[name];
     const value = withoutSecret(option, flags[name]);
     if (value === undefined || !option.commands.includes(command)) return [];
+    // A flag for one promotion is not meant for the next command, which may be its undo.
+    if (name in PROMOTION_OPTIONS) return [];
     if (value === true) return [`--${option.flag}`];
     const text = String(value);
     return [`--${option.flag}=${shellQuote(isPath(option) ? resolve(text) : text)}`];

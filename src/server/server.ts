@@ -14,9 +14,10 @@ import { logLevelRoutes } from './http/log-level-routes.ts';
 import { pageRoutes } from './http/page-routes.ts';
 import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
+import { inDirection, type PromotionOptions, storedOptions } from './promotion/options.ts';
 import { PromotionQueue } from './promotion/queue.ts';
 import { promotionRoutes } from './promotion/routes.ts';
-import { buildStatus, withConfiguration } from './status/build-status.ts';
+import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import type { FailoverStatus } from './status/fields/failover-status.ts';
 import { afterConfirmation } from './status/fields/primary-status.ts';
@@ -34,7 +35,7 @@ import { WorkspaceWatch } from './status/probes/workspace-watch.ts';
 import { CaughtUpTime } from './status/progress/caught-up-time.ts';
 import { ReplicatedTime } from './status/progress/replicated-time.ts';
 import { Recorder } from './status/recorder.ts';
-import type { Status } from './status/status.ts';
+import { isReversedIn, type Status } from './status/status.ts';
 import { withCompleteCommands } from './status/text/suggestions.ts';
 import { conditionsOf } from './status/verdict/conditions.ts';
 import { failoverOf } from './status/verdict/failover-answer.ts';
@@ -118,7 +119,7 @@ export class Server<M extends Mode = Mode> {
     });
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
-      ...promotionRoutes(promotions),
+      ...promotionRoutes(promotions, () => this.#promotionOptions(this.mode.status())),
       this.#recorder.route,
       ...logLevelRoutes(logger),
       ...pageRoutes(),
@@ -208,7 +209,8 @@ export class Server<M extends Mode = Mode> {
     const modeStatus = this.mode.status();
     const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : modeStatus.phase);
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
-    const promotion = promotions.current?.status;
+    const promotion = promotions.status;
+    const promotion_options = this.#promotionOptions(modeStatus);
     const common = buildStatus(
       phase,
       uptimeSeconds,
@@ -226,6 +228,7 @@ export class Server<M extends Mode = Mode> {
       ...(history && { history }),
       ...(promotion && { promotion: afterConfirmation(promotion, primary_record) }),
       ...(mismatch !== undefined && { config_error: mismatch }),
+      ...(Object.keys(promotion_options).length > 0 && { promotion_options }),
       primary_record,
       workspace: this.#workspace.status,
     };
@@ -242,6 +245,10 @@ export class Server<M extends Mode = Mode> {
     };
     const summarized = withResolvedErrors({ overview: overviewOf(assessed, nowMs), ...assessed });
     return withCompleteCommands(summarized, config);
+  }
+
+  #promotionOptions(status: ModeStatus): PromotionOptions {
+    return storedOptions(inDirection(this.#context.config, isReversedIn(status)));
   }
 
   get #failover(): FailoverStatus {

@@ -22,7 +22,13 @@ function setUp(commands: string, found: Partial<PromotionStatus> = {}) {
     fenceAndPromote(
       { mayCompleteCopy: true, assess: async () => plan, promote },
       { ...FINISH_REQUEST, dryRun },
-      { program, logger, timeoutSeconds: 60, signal: new AbortController().signal, ...fence },
+      {
+        programFor: () => program,
+        logger,
+        timeoutSeconds: 60,
+        signal: new AbortController().signal,
+        ...fence,
+      },
     );
   return { run, promote, program, output: `${program}.out` };
 }
@@ -68,7 +74,7 @@ test.each<[string, string, Partial<FenceCommand>]>([
   ['exited with code 7', 'exit 7', {}],
   ['was killed by SIGKILL', 'kill -9 $$', {}],
   ['did not finish', 'sleep 600', { timeoutSeconds: 0.1 }],
-  ['could not be started', '', { program: 'true && true' }],
+  ['could not be started', '', { programFor: () => 'true && true' }],
 ])('nothing is promoted if the program %s', async (reason, commands, fence) => {
   const { run, promote } = setUp(commands);
   await expect(run(fence)).rejects.toMatchObject({
@@ -92,5 +98,7 @@ test("an interrupt kills the program's children too", async () => {
 
 test('a dry run fails if the program is missing', async () => {
   const { run, program } = setUp('');
-  await expect(run({ program: `${program}-typo` }, true)).rejects.toThrow('cannot execute');
+  await expect(run({ programFor: () => `${program}-typo` }, true)).rejects.toThrow(
+    'cannot execute',
+  );
 });

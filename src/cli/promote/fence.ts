@@ -7,23 +7,30 @@ import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts'
 import type { Logger } from '../../base/logger.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { environmentName } from '../../config/options.ts';
+import { fenceFlag, isFence, ONLY_STANDBY_FENCE } from '../../server/promotion/options.ts';
 import { isPromotionComplete, outcomeOf } from '../../server/promotion/outcome.ts';
-import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
+import {
+  type PromotionRequest,
+  type PromotionStatus,
+  withFlags,
+} from '../../server/promotion/types.ts';
 
 /*
  * --fence-command: the operator's program that keeps clients away from the source. Fencing takes a
  * cluster out of service, so a dry run first has to show that the promotion can follow.
  */
 
-/** Default for --fence-timeout. */
-export const FENCE_TIMEOUT_SECONDS = 60;
 /** A longer timeout would overflow the timer, which then fires immediately. */
 const MAX_TIMEOUT_MS = 2 ** 31 - 1;
 /** Blockers that end when the source's clients stop writing. */
 const ENDED_BY_FENCING: readonly ErrorCode[] = ['PROMOTE_SOURCE_WRITTEN', 'PROMOTE_BEHIND'];
 
 export interface FenceCommand {
-  readonly program: string;
+  /**
+   * Returns the program for the source of this dry run, or undefined if only the standby has one.
+   * Throws PROMOTE_FENCE_FAILED if it is not safe to run.
+   */
+  readonly programFor: (plan: PromotionStatus) => string | undefined;
   readonly timeoutSeconds: number;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -46,20 +53,31 @@ export async function fenceAndPromote(
   fence: FenceCommand | undefined,
 ): Promise<PromotionStatus> {
   if (fence === undefined) return await method.promote(request);
-  if (request.dryRun) {
-    await requireExecutable(fence.program);
-    return notFenced(await method.promote(request), 'this is a dry run');
-  }
+  if (request.dryRun) return await checkFence(await method.promote(request), fence);
   const plan = await method.assess({ ...request, dryRun: true, check: false });
   // After a failback, the former source may be serving the clients again.
   if (isPromotionComplete(plan))
     return notFenced(await method.promote(request), 'the promotion was already complete');
   if (isRefused(plan, method))
     return notFenced({ ...plan, dry_run: false, step: 'refused' }, 'the promotion is refused');
-  await runFenceCommand(fence, plan);
-  const status = await method.promote(request);
+  const program = fence.programFor(plan);
+  if (program === undefined) fence.logger.warn(ONLY_STANDBY_FENCE);
+  if (!isFence(program)) return withoutFence(await method.promote(request), program);
+  await runFenceCommand(program, fence, plan);
+  const status = withFlags(await method.promote(request), [fenceFlag(program)]);
   if (outcomeOf(status).kind === 'promotion') return status;
   return withWarning(status, 'the source stays fenced: repeat this command, or undo the fencing');
+}
+
+async function checkFence(plan: PromotionStatus, fence: FenceCommand): Promise<PromotionStatus> {
+  const program = fence.programFor(plan);
+  if (!isFence(program)) return withoutFence(plan, program);
+  await requireExecutable(program);
+  return notFenced(withFlags(plan, [fenceFlag(program)]), 'this is a dry run');
+}
+
+function withoutFence(status: PromotionStatus, program: string | undefined): PromotionStatus {
+  return notFenced(status, program === undefined ? ONLY_STANDBY_FENCE : 'it is turned off');
 }
 
 /** Looks for the program as `spawn` would. */
@@ -86,8 +104,12 @@ function withWarning(status: PromotionStatus, text: string): PromotionStatus {
   return { ...status, warnings: [...status.warnings, { text }] };
 }
 
-async function runFenceCommand(fence: FenceCommand, plan: PromotionStatus): Promise<void> {
-  const { program, timeoutSeconds, logger, signal } = fence;
+async function runFenceCommand(
+  program: string,
+  fence: FenceCommand,
+  plan: PromotionStatus,
+): Promise<void> {
+  const { timeoutSeconds, logger, signal } = fence;
   const failed = (reason: string): SyncerError =>
     new SyncerError('PROMOTE_FENCE_FAILED', `--fence-command ${reason}: do not switch clients`);
   signal.throwIfAborted();

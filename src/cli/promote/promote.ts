@@ -5,8 +5,12 @@ import type { Logger } from '../../base/logger.ts';
 import { resolver } from '../../base/net/lookup.ts';
 import { contextOf } from '../../config/context.ts';
 import { configuredHosts } from '../../config/hosts.ts';
+import { configuredSide } from '../../config/load.ts';
+import { FENCE_TIMEOUT_SECONDS } from '../../config/options/promotion.ts';
 import type { Config } from '../../config/options.ts';
+import { inCurrentDirection } from '../../pair/direction.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
+import { failoverWith, isFence, type PromotionOptions } from '../../server/promotion/options.ts';
 import { requireOwnOutcome } from '../../server/promotion/outcome.ts';
 import {
   CANCEL_PROMOTION_PATH,
@@ -14,26 +18,25 @@ import {
   promotionBody,
 } from '../../server/promotion/routes.ts';
 import {
-  BUMP_LIMIT_SECONDS,
-  defaultBumpLimit,
   describeStep,
-  EXPLICIT_BUMP_LIMIT_SECONDS,
   hasEnded,
-  LEASE_LIMIT_SECONDS,
   type PromotionRequest,
   type PromotionStatus,
 } from '../../server/promotion/types.ts';
-import { addOptions, configOf, parseClusterId, parseCount } from '../options/command-options.ts';
+import { isReversedIn, type Status } from '../../server/status/status.ts';
+import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { follow, type Polling } from '../service/follow.ts';
 import { isMirror, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
-import { FENCE_TIMEOUT_SECONDS, fenceAndPromote, type PromotionMethod } from './fence.ts';
+import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
+import { findLayers, type Layer, optionsInEffect, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { rehearse } from './rehearsal.ts';
 import { promotionText, standbyOnlyText, statusToReport } from './report.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
+import { storedFence } from './stored-fence.ts';
 
 /*
  * The `promote` command, which ends replication and opens the destination to clients.
@@ -86,6 +89,8 @@ Contacts the running etcd-syncer through the admin socket in --data-dir, or at -
 certificate. In mirror mode, if none is running, this command promotes directly from --data-dir. In replica
 mode, \`etcd-syncer switchover\` swaps the roles of two healthy clusters instead, and replication continues.
 
+Options such as --lease-grace and --fence-command can be stored in the configuration. A flag overrides them.
+
 Ctrl-C cancels the promotion until it is recorded at the destination. If it is interrupted after
 that, run the same command again to finish it.
 
@@ -99,18 +104,11 @@ interface PromoteFlags extends StandbyOnlyFlags {
   readonly yes?: boolean;
   readonly standbyOnly?: boolean;
   readonly fenceCommand?: string;
-  readonly fenceTimeout?: number;
+  readonly destFenceCommand?: string;
+  readonly fenceTimeout?: string;
   readonly dryRun?: boolean;
   readonly acceptLoss?: boolean;
-  readonly keepWatches?: boolean;
   readonly check?: boolean;
-  readonly bumpRevision?: boolean | number;
-  readonly bumpLimit?: number;
-  readonly leaseGrace: number;
-  readonly leaseGracePrefix?: readonly string[];
-  readonly skipCompaction?: boolean;
-  readonly leaseLimit: number;
-  readonly leasesInBackground?: boolean;
   readonly json?: boolean;
 }
 
@@ -169,55 +167,7 @@ export function promoteCommand(parent: Command): void {
       '--accept-incomplete',
       "with --standby-only: promote a rehearsal's data or, in mirror mode, a partial copy",
     )
-    .option(
-      '--fence-command <program>',
-      'first run this program, without a shell or arguments, to keep clients away from the source; promote only if it exits with 0',
-    )
-    .option(
-      '--fence-timeout <seconds>',
-      `time after which --fence-command is killed (default: ${FENCE_TIMEOUT_SECONDS})`,
-      parseCount,
-    )
-    .option(
-      '--keep-watches',
-      "replica mode: fail over without the snapshot that cancels the standby's open watches; you must then restart its clients",
-    )
-    .option(
-      '--skip-compaction',
-      'promote without compacting, so that watches continue; a watcher may keep a write that was lost',
-    )
-    .option(
-      '--lease-grace-prefix <prefix>',
-      'give --lease-grace only to leases that have a key under one of these prefixes',
-      (value: string, previous: readonly string[] = []) => [...previous, ...value.split(',')],
-    )
     .option('--check', 'compare the destination with the source before ending replication')
-    .option(
-      '--bump-revision [margin]',
-      "raise the destination's revision above the source's by this margin, or refuse to promote; without this flag it is raised only if that is quick",
-      parseCount,
-    )
-    .option(
-      '--bump-limit <seconds>',
-      `maximum time that raising the revision may delay clients, as estimated before replication ends (default: ${BUMP_LIMIT_SECONDS}, or ${EXPLICIT_BUMP_LIMIT_SECONDS} with --bump-revision); 0 = do not raise it`,
-      parseCount,
-    )
-    .option(
-      '--lease-grace <seconds>',
-      'extra time that leases get beyond their TTLs, so that clients can reconnect to the destination',
-      parseCount,
-      0,
-    )
-    .option(
-      '--lease-limit <seconds>',
-      "maximum time that restoring the leases' original TTLs may delay clients; 0 = keep the raised TTLs",
-      parseCount,
-      LEASE_LIMIT_SECONDS,
-    )
-    .option(
-      '--leases-in-background',
-      'exit as soon as clients can switch, and let the running etcd-syncer settle the leases',
-    )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & PromoteFlags) => {
@@ -237,8 +187,7 @@ export function promoteCommand(parent: Command): void {
         return;
       }
       const { standbyOnly } = options;
-      const config = withReadableLog(configOf(options), options);
-      const { status, url } = await promote(config, options, givenOptions(options));
+      const { status, url } = await promote(options);
       const isReady = status.ready && status.error === undefined;
       printResult(options, { url, standby_only: standbyOnly, ...status }, () =>
         standbyOnly ? standbyOnlyText(status) : promotionText(status, url),
@@ -253,15 +202,13 @@ function withReadableLog(config: Config, { json }: PromoteFlags): Config {
 }
 
 function validateFlags(flags: PromoteFlags): void {
-  const { standbyOnly, clusterId, acceptIncomplete, fenceCommand, fenceTimeout } = flags;
-  const invalid = (text: string): SyncerError => new SyncerError('CONFIG_INVALID', text);
+  const { standbyOnly, clusterId, acceptIncomplete } = flags;
   const takesId = flags.undo || flags.acceptLoss || flags.confirmPrimary !== undefined;
   if (!standbyOnly && ((clusterId !== undefined && !takesId) || acceptIncomplete))
-    throw invalid('--cluster-id and --accept-incomplete need --standby-only');
-  if (fenceCommand === '') throw invalid('--fence-command must name a program');
-  if (fenceTimeout === 0) throw invalid('--fence-timeout must be at least 1');
-  if (fenceTimeout !== undefined && fenceCommand === undefined)
-    throw invalid('--fence-timeout needs --fence-command');
+    throw new SyncerError(
+      'CONFIG_INVALID',
+      '--cluster-id and --accept-incomplete need --standby-only',
+    );
 }
 
 async function undo(flags: Record<string, unknown> & PromoteFlags): Promise<boolean> {
@@ -273,37 +220,52 @@ async function undo(flags: Record<string, unknown> & PromoteFlags): Promise<bool
 }
 
 async function promote(
-  config: Config,
-  flags: PromoteFlags,
-  given: ReadonlySet<string>,
+  flags: Record<string, unknown> & PromoteFlags,
 ): Promise<{ readonly status: PromotionStatus; readonly url?: string }> {
+  const loaded = settingsOf(flags);
+  const config = withReadableLog(loaded.config, flags);
+  const given = givenOptions(flags);
   // If a name server is lost, the waits for it overlap instead of delaying one step after another.
   await resolver.refresh(configuredHosts(config));
   const logger = stderrLogger(config);
   const context = contextOf(config, logger);
   const signal = interruptSignal('the command was interrupted');
-  const { fenceCommand: program, fenceTimeout: timeoutSeconds = FENCE_TIMEOUT_SECONDS } = flags;
-  const fence = program === undefined ? undefined : { program, timeoutSeconds, logger, signal };
-  const run = (method: PromotionMethod): Promise<PromotionStatus> =>
-    flags.rehearsal
-      ? rehearse(method, requestOf(flags), flags)
-      : fenceAndPromote(method, requestOf(flags), fence);
+  const prepare = (target: Target) => {
+    const layers = findLayers(loaded, target, logger);
+    const options = optionsInEffect(loaded, layers, target);
+    const request = requestOf(flags, options);
+    const programFor = chooseFence(flags, layers, target);
+    const timeoutSeconds = options.fence_timeout ?? FENCE_TIMEOUT_SECONDS;
+    const fence = programFor && { programFor, timeoutSeconds, logger, signal };
+    const run = (method: PromotionMethod): Promise<PromotionStatus> =>
+      flags.rehearsal
+        ? rehearse(method, request, flags, fence !== undefined)
+        : fenceAndPromote(method, request, fence);
+    return { options, run };
+  };
   // The methods that work in this process are imported on demand, since they are slow to load.
   if (flags.standbyOnly) {
     const { fromStandby } = await import('./standby-only.ts');
     const { findStandby } = await import('../../pair/find-standby.ts');
     const isNamed = (flags.standbyPeers ?? flags.destEndpoints) !== undefined;
     const current = contextOf(await findStandby(context, isNamed), logger);
+    const { run } = prepare({
+      ...offlineTarget(current.config),
+      ...(isNamed && { isReversed: undefined }),
+    });
     return { status: await run(fromStandby(current, flags, signal)) };
   }
   using running = await openTarget(config, given, logger);
   try {
-    const { mode } = await verifyTarget(running, config, given, logger);
+    const service = await verifyTarget(running, config, given, logger);
+    const { options, run } = prepare(targetOf(service));
+    const hasStoredOptions = service.promotion_options !== undefined;
+    const remote = { running, hasStoredOptions, logger, signal };
     // The process may still exit before it gets the request, often because of the same disaster.
     const status = await run({
-      mayCompleteCopy: mode !== 'replica',
-      assess: request => assessThroughRunning(running, request, signal),
-      promote: request => promoteThroughRunning(running, request, flags, logger, signal),
+      mayCompleteCopy: service.mode !== 'replica',
+      assess: request => assessThroughRunning(remote, request),
+      promote: request => promoteThroughRunning(remote, request, options),
     });
     return { status, url: running.url };
   } catch (error) {
@@ -315,16 +277,23 @@ async function promote(
         'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
       );
     const { fromDataDir } = await import('./data-dir.ts');
+    const { run } = prepare(offlineTarget(await inCurrentDirection(context)));
     return { status: await run(await fromDataDir(context, signal)) };
   }
 }
 
+interface Remote {
+  readonly running: RunningSyncer;
+  readonly hasStoredOptions: boolean;
+  readonly logger: Logger;
+  readonly signal: AbortSignal;
+}
+
 async function assessThroughRunning(
-  running: RunningSyncer,
+  { running, hasStoredOptions, signal }: Remote,
   request: PromotionRequest,
-  signal: AbortSignal,
 ): Promise<PromotionStatus> {
-  const body = promotionBody(request);
+  const body = promotionBody(request, hasStoredOptions);
   await running.call({ method: 'POST', path: PROMOTE_PATH, body, asOperator: true });
   return await followPromotion(running, request, signal, ({ dry_run }) => !dry_run);
 }
@@ -334,13 +303,11 @@ async function assessThroughRunning(
  * cancels the promotion, so that it does not continue unnoticed.
  */
 async function promoteThroughRunning(
-  running: RunningSyncer,
+  { running, hasStoredOptions, logger, signal: stopped }: Remote,
   request: PromotionRequest,
-  flags: PromoteFlags,
-  logger: Logger,
-  stopped: AbortSignal,
+  options: PromotionOptions,
 ): Promise<PromotionStatus> {
-  const body = promotionBody(request);
+  const body = promotionBody(request, hasStoredOptions);
   stopped.throwIfAborted();
   try {
     const call = { method: 'POST', path: PROMOTE_PATH, body, asOperator: true } as const;
@@ -349,7 +316,7 @@ async function promoteThroughRunning(
     if (isStatus(initial)) printer.show(initial);
     const status = await followPromotion(running, request, stopped, promotion => {
       printer.show(promotion);
-      return flags.leasesInBackground === true && promotion.step === 'settling leases';
+      return options.leases_in_background === true && promotion.step === 'settling leases';
     });
     return statusToReport(status, initial, request.dryRun);
   } catch (error) {
@@ -413,20 +380,46 @@ async function followPromotion(
   });
 }
 
-function requestOf(flags: PromoteFlags): PromotionRequest {
-  const { bumpRevision } = flags;
-  const bumpMargin = bumpRevision === true ? 0 : bumpRevision === false ? undefined : bumpRevision;
+function targetOf({ mode = 'mirror', ...status }: Status): Target {
+  const ofService = status.promotion_options ?? {};
   return {
+    mode,
+    source: status.source.kind ?? 'raft',
+    isReversed: isReversedIn(status),
+    ofService,
+  };
+}
+
+/** @param current the configuration for the current direction */
+function offlineTarget(current: Config): Target {
+  const { source, mode } = current;
+  return { source, mode, isReversed: configuredSide('source', current) === 'dest' };
+}
+
+/** The flag names the program for whichever cluster is the source now. */
+function chooseFence(
+  { fenceCommand, destFenceCommand, fenceTimeout }: PromoteFlags,
+  layers: readonly Layer[],
+  target: Target,
+): FenceCommand['programFor'] | undefined {
+  if (destFenceCommand !== undefined) {
+    const text =
+      "--dest-fence-command is the service's option: name the current source's program with --fence-command";
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
+  if (fenceCommand !== undefined) return isFence(fenceCommand) ? () => fenceCommand : undefined;
+  const stored = storedFence(layers, target);
+  if (stored === undefined && fenceTimeout !== undefined)
+    throw new SyncerError('CONFIG_INVALID', '--fence-timeout needs --fence-command');
+  return stored;
+}
+
+function requestOf(flags: PromoteFlags, options: PromotionOptions): PromotionRequest {
+  return {
+    ...failoverWith(options),
     dryRun: flags.dryRun === true,
     acceptLoss: flags.acceptLoss === true || flags.rehearsal === true,
     check: flags.check === true,
-    bumpMargin,
-    bumpLimit: flags.bumpLimit ?? defaultBumpLimit(bumpMargin),
-    leaseGrace: flags.leaseGrace,
-    leaseLimit: flags.leaseLimit,
-    keepWatches: flags.keepWatches === true,
-    ...(flags.leaseGracePrefix && { leaseGracePrefixes: flags.leaseGracePrefix }),
-    ...(flags.skipCompaction && { skipCompaction: true }),
     ...(flags.clusterId !== undefined &&
       !flags.standbyOnly && { standbyId: flags.clusterId.toString(16) }),
     ...(flags.rehearsal && { rehearsal: true }),

@@ -9,15 +9,14 @@ import { destinationText } from './report.ts';
 export async function rehearse(
   method: PromotionMethod,
   request: PromotionRequest,
-  flags: { readonly yes?: boolean; readonly fenceCommand?: string },
+  flags: { readonly yes?: boolean },
+  hasFence: boolean,
 ): Promise<PromotionStatus> {
   const notFenced = { text: '--fence-command was not run, because this is a rehearsal' };
   const status = request.dryRun
     ? await method.promote(request)
     : await confirmAndStart(method, request, flags);
-  return flags.fenceCommand === undefined
-    ? status
-    : { ...status, warnings: [...status.warnings, notFenced] };
+  return hasFence ? { ...status, warnings: [...status.warnings, notFenced] } : status;
 }
 
 async function confirmAndStart(

@@ -123,7 +123,10 @@ export function destinationText({ destination, client_urls }: PromotionStatus): 
 
 function reportText(status: PromotionStatus, all: readonly Row[], refusal?: string): string {
   const { hindrances, warnings, error } = status;
-  const rows = all.flatMap(([name, value]) => (value === undefined ? [] : [{ name, value }]));
+  const options: Row = ['options', status.options?.join(' ')];
+  const rows = [...all, options].flatMap(([name, value]) =>
+    value === undefined ? [] : [{ name, value }],
+  );
   const width = Math.max(...rows.map(({ name }) => name.length));
   return [
     headline(status, refusal),

@@ -5,7 +5,12 @@ import { requireEndpoints } from '../../config/required.ts';
 import { StandbyOnlyPromotion } from '../../mirror/promote/standby-only/promotion.ts';
 import { ReplicaStandbyPromotion } from '../../replica/recovery/standby-promotion.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
-import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
+import {
+  optionFlags,
+  type PromotionRequest,
+  type PromotionStatus,
+  withFlags,
+} from '../../server/promotion/types.ts';
 import type { PromotionMethod } from './fence.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
@@ -41,7 +46,7 @@ export function fromStandby(
       const timer = setInterval(() => printer.show(promotion.status), PRINT_MS);
       const status = await run(promotion, signal).finally(() => clearInterval(timer));
       printer.show(status);
-      return statusToReport(status, {}, request.dryRun);
+      return statusToReport(withFlags(status, optionFlags(request)), {}, request.dryRun);
     },
   };
 }

@@ -2,6 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { areSameTlsFiles } from '../../base/tls/tls-files.ts';
 import { peerFilesOf, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
+import { reversePromotion } from '../../config/reverse-promotion.ts';
 import type { StoredDirection } from '../../storage/data-dir/stored-direction.ts';
 
 /** Returns the options whose values depend on the direction, for the opposite one. */
@@ -27,6 +28,7 @@ export function reverseOptions(config: Config) {
     onNonempty: 'refuse',
     ...reversePeerFiles(config),
     ...reversePrefixes(config),
+    ...reversePromotion(config),
   } satisfies Partial<Config>;
 }
 

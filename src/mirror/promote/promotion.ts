@@ -6,9 +6,9 @@ import { promotionOf } from '../../checkpoint/opening.ts';
 import type { Checkpoint, OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import {
-  EXPLICIT_BUMP_LIMIT_SECONDS,
   type PromotionIssue,
   type PromotionRequest,
   type PromotionStatus,

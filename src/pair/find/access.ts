@@ -1,10 +1,11 @@
-import { lstatSync, readlinkSync, realpathSync } from 'node:fs';
+import { existsSync, lstatSync, readlinkSync, realpathSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { systemCode } from '../../base/errors/errors.ts';
 
 /* Examines paths that may be missing, or belong to other users. */
 
 const OUT_OF_REACH = ['ENOENT', 'ENOTDIR', 'EACCES', 'EPERM', 'EINVAL', 'ELOOP', 'ESRCH'];
+const STICKY = 0o1000;
 
 /** True if the path exists, and belongs to the caller or root. */
 export function isOwned(path: string): boolean {
@@ -21,6 +22,18 @@ export function isTrusted(path: string): boolean {
 export function isTrustedFile(file: string): boolean {
   const real = realPathOf(file);
   return [real, dirname(real), `${dirname(file)}/`].every(isTrusted);
+}
+
+/** True if only root can change the file, or replace any folder or link that leads to it. */
+export function isRootOnly(file: string): boolean {
+  const path = resolve(file);
+  const stats = unlessAbsent(() => lstatSync(path));
+  if (stats?.uid !== 0 || !existsSync(path)) return false;
+  const parent = dirname(path);
+  const isProtected = stats.isSymbolicLink()
+    ? isRootOnly(resolve(realPathOf(parent), readlinkSync(path)))
+    : (stats.mode & 0o022) === 0 || (stats.isDirectory() && (stats.mode & STICKY) !== 0);
+  return isProtected && (parent === path || isRootOnly(parent));
 }
 
 /** systemd links a state directory into a folder that only root can enter, so the link may be all there is to read. */

@@ -74,7 +74,7 @@ export function covers(first: Candidate, other: Candidate): boolean {
   return isInCharge && relation === 'same';
 }
 
-function compare(a: Config, b: Config): 'same' | 'reversed' | 'different' | 'unknown' {
+export function compare(a: Config, b: Config): 'same' | 'reversed' | 'different' | 'unknown' {
   const [one, two] = [addressesOf(a), addressesOf(b)];
   if ([one.source, one.destination, two.source, two.destination].some(urls => urls.length === 0))
     return 'unknown';
@@ -84,7 +84,7 @@ function compare(a: Config, b: Config): 'same' | 'reversed' | 'different' | 'unk
   return isReversed ? 'reversed' : 'different';
 }
 
-function overlap(some: readonly string[], others: readonly string[]): boolean {
+export function overlap(some: readonly string[], others: readonly string[]): boolean {
   return some.some(url => others.map(urlOf).includes(urlOf(url)));
 }
 

@@ -1,10 +1,12 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { LEASE_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { Phase } from '../status/fields/phase.ts';
 import {
-  LEASE_LIMIT_SECONDS,
+  optionFlags,
   type PromotionRequest,
   type PromotionStatus,
   promoteCommandLine,
+  withFlags,
 } from './types.ts';
 
 /**
@@ -12,6 +14,7 @@ import {
  * are stored with that promotion.
  */
 export const FINISH_REQUEST: PromotionRequest = {
+  isPlaceholder: true,
   dryRun: false,
   acceptLoss: true,
   check: false,
@@ -57,13 +60,19 @@ export class PromotionQueue {
     return this.#current;
   }
 
+  /** The current promotion's status, with its options unless an earlier process chose them. */
+  get status(): PromotionStatus | undefined {
+    const { status, request = FINISH_REQUEST } = this.#current ?? {};
+    return status && (request.isPlaceholder ? status : withFlags(status, optionFlags(request)));
+  }
+
   /**
    * Starts a promotion, or joins the one in progress if it has the same options. Returns
    * immediately. Throws PROMOTE_UNDER_WAY if it conflicts with the one in progress.
    */
   begin(request: PromotionRequest): PromotionStatus | undefined {
     if (!this.#isInProgress(request)) this.#start(request);
-    return this.#current?.status;
+    return this.status;
   }
 
   /**

@@ -3,6 +3,11 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { formatCount } from '../../base/util/units.ts';
+import {
+  BUMP_LIMIT_SECONDS,
+  EXPLICIT_BUMP_LIMIT_SECONDS,
+  LEASE_LIMIT_SECONDS,
+} from '../../config/options/promotion.ts';
 
 /*
  * The request and status of a promotion, which ends replication and makes the destination writable.
@@ -10,20 +15,6 @@ import { formatCount } from '../../base/util/units.ts';
  * source's, so that clients never see revisions go back. And it restores the TTLs of leases, which
  * were raised during replication so that they would not expire at the destination.
  */
-
-/** Default for --lease-limit: how long restoring lease TTLs may delay clients. */
-export const LEASE_LIMIT_SECONDS = 30;
-/**
- * Default for --bump-limit: how long raising the revision may delay clients. It keeps a switchover
- * under ten seconds, after which Patroni's leader steps down and Kubernetes controllers exit. Most
- * clients ignore revisions, so they should not wait longer.
- */
-export const BUMP_LIMIT_SECONDS = 5;
-/**
- * Default for --bump-limit with --bump-revision, which refuses the promotion if raising the
- * revision would take longer.
- */
-export const EXPLICIT_BUMP_LIMIT_SECONDS = 60;
 
 /** The operator's options for a promotion. */
 export interface PromotionRequest {
@@ -59,6 +50,8 @@ export interface PromotionRequest {
   readonly rehearsal?: boolean;
   /** --cluster-id, in hex: confirms a failover at a standby that has lost the proof of its rehearsal. */
   readonly standbyId?: string;
+  /** See FINISH_REQUEST. */
+  readonly isPlaceholder?: true;
 }
 
 const STEP_LABELS: Readonly<Partial<Record<PromotionStep, string>>> = {
@@ -253,6 +246,8 @@ export interface PromotionStatus extends PromotionVerdict {
   readonly dry_run: boolean;
   /** Present for a rehearsal and its dry run. */
   readonly rehearsal?: true | undefined;
+  /** The options in effect that differ from the defaults, as flags. */
+  readonly options?: readonly string[] | undefined;
   /** The source's cluster ID, in hex. */
   readonly cluster_id: string;
   /** The destination's endpoints, separated by commas. */
@@ -322,12 +317,21 @@ export function defaultBumpLimit(bumpMargin: number | undefined): number {
  * Returns the command line for a request. Two requests with the same command line are equivalent.
  */
 export function promoteCommandLine(request: PromotionRequest): string {
-  const { dryRun, acceptLoss, check, bumpMargin, bumpLimit, leaseGrace, leaseLimit } = request;
+  const { dryRun, acceptLoss, check } = request;
   return [
     'etcd-syncer promote',
     ...(dryRun ? ['--dry-run'] : []),
     ...(request.rehearsal ? ['--rehearsal'] : acceptLoss ? ['--accept-loss'] : []),
     ...(check ? ['--check'] : []),
+    ...optionFlags(request),
+    ...(request.standbyId === undefined ? [] : [`--cluster-id=${request.standbyId}`]),
+  ].join(' ');
+}
+
+/** Returns the flags for the options that can be stored, where they differ from the defaults. */
+export function optionFlags(request: PromotionRequest): string[] {
+  const { bumpMargin, bumpLimit, leaseGrace, leaseLimit } = request;
+  return [
     ...(bumpMargin === undefined ? [] : [`--bump-revision=${bumpMargin}`]),
     ...(bumpLimit === defaultBumpLimit(bumpMargin) ? [] : [`--bump-limit=${bumpLimit}`]),
     ...(leaseGrace === 0 ? [] : [`--lease-grace=${leaseGrace}`]),
@@ -335,8 +339,13 @@ export function promoteCommandLine(request: PromotionRequest): string {
     ...(leaseLimit === LEASE_LIMIT_SECONDS ? [] : [`--lease-limit=${leaseLimit}`]),
     ...(request.keepWatches ? ['--keep-watches'] : []),
     ...(request.skipCompaction ? ['--skip-compaction'] : []),
-    ...(request.standbyId === undefined ? [] : [`--cluster-id=${request.standbyId}`]),
-  ].join(' ');
+  ];
+}
+
+/** Adds to the options that a status shows. They had no part in an earlier promotion. */
+export function withFlags(status: PromotionStatus, flags: readonly string[]): PromotionStatus {
+  if (flags.length === 0 || status.promoted_before === true) return status;
+  return { ...status, options: [...(status.options ?? []), ...flags] };
 }
 
 export function hasEnded({ step, error }: PromotionStatus): boolean {

@@ -1,6 +1,7 @@
 import type { ModeName } from '../../base/model/configuration.ts';
 import type { NameProblem } from '../../base/net/resolver.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
+import type { PromotionOptions } from '../promotion/options.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import type { Verdict } from './fields/assessment.ts';
 import type { AuditStatus } from './fields/audit-status.ts';
@@ -183,6 +184,8 @@ export interface Status extends SourceSections {
    * options name it as the destination.
    */
   readonly direction?: { readonly source: string; readonly reversed: boolean } | undefined;
+  /** The options that are stored for a promotion, if there are any. */
+  readonly promotion_options?: PromotionOptions;
   /** The most recently requested promotion. */
   readonly promotion?: PromotionStatus;
   /** Present while replica mode makes an ordinary cluster its standby. */
@@ -290,4 +293,9 @@ export interface Status extends SourceSections {
     /** Present once replication has recovered from it. */
     readonly resolved?: true;
   }[];
+}
+
+/** True while the cluster that is configured as the destination is the source. */
+export function isReversedIn(status: Pick<Status, 'direction' | 'switchover'>): boolean {
+  return (status.direction ?? status.switchover)?.reversed === true;
 }

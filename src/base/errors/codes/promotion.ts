@@ -85,9 +85,9 @@ export const PROMOTION_ERRORS = {
   },
   PROMOTE_FENCE_FAILED: {
     what: '`promote` stopped because --fence-command failed. The source may be partly fenced.',
-    why: 'The program could not be started, exited with a code other than 0, was interrupted, or ran for longer than --fence-timeout.',
+    why: 'The program could not be started, exited with a code other than 0, was interrupted, or ran for longer than --fence-timeout. Or a stored program was not started, for the reason in the message.',
     action:
-      "Read the program's output above the error. It runs without a shell, arguments or terminal, so put a command line into an executable script. Repeat the command, or fence the source yourself and omit --fence-command.",
+      "Read the program's output above the error. It runs without a shell, arguments or terminal, so put a command line into an executable script. Repeat the command, or fence the source yourself and pass --fence-command=none.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -1,4 +1,9 @@
 import { formatEntries } from '../../../base/util/units.ts';
+import {
+  describeOptions,
+  hasOnlyStandbyFence,
+  ONLY_STANDBY_FENCE,
+} from '../../promotion/options.ts';
 import { capitalize } from '../fields/assessment.ts';
 import { hasLostSource } from '../figures.ts';
 import type { Situation } from '../situation.ts';
@@ -63,7 +68,9 @@ function describeOutcome(status: Status, situation: Situation): Failover {
         !covered.includes(name),
     )
     .map(({ evidence }) => evidence)
-    .concat(status.rehearsal?.failover_warning ?? []);
+    .concat(status.rehearsal?.failover_warning ?? [])
+    .concat(hasOnlyStandbyFence(status.promotion_options) ? ONLY_STANDBY_FENCE : []);
+  const options = describeOptions(status.promotion_options);
   const delay =
     situation === 'rehearsing'
       ? "It would first discard the rehearsal's writes, and apply the primary's since then. Stop the test's clients before that."
@@ -77,6 +84,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
       ? `Any writes to the primary ${since} may be lost.`
       : 'Only writes that have not reached etcd-syncer would be lost.',
     ...risks.map(risk => `${capitalize(risk)}.`),
+    options && `It would use ${options}.`,
     lacksSource(status) && FAIL_OVER,
   ];
   const detail = parts.filter(Boolean).join(' ');

@@ -2,7 +2,7 @@ import { completeEtcdctl } from '../../../clusters/etcdctl-commands.ts';
 import type { Config } from '../../../config/options.ts';
 import { completeCommands } from '../../../config/suggestions.ts';
 import type { MemberList } from '../fields/member-list.ts';
-import type { Status } from '../status.ts';
+import { isReversedIn, type Status } from '../status.ts';
 
 /** The fields that hold names from the clusters, which must stay as they are. */
 const NAME_FIELDS: ReadonlySet<string> = new Set(['subject', 'name', 'key']);
@@ -11,7 +11,7 @@ const PLAIN_URL = /^https?:\/\/[\w.:[\]-]+$/;
 
 /** Completes every command that the status suggests, so that it works as printed on this host. */
 export function withCompleteCommands(status: Status, given: Config): Status {
-  const isReversed = (status.direction ?? status.switchover)?.reversed === true;
+  const isReversed = isReversedIn(status);
   const { source, destination } = status.member_lists ?? {};
   const config = {
     ...given,

@@ -1,8 +1,12 @@
+import { failoverWith } from '../../promotion/options.ts';
 import { blockedBy, type FailoverStatus, undecided } from '../fields/failover-status.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
 
-/** Adds what only the server knows to a mode's answer: the promotion queue, and stalls. Pure. */
+/** Only a promotion or its dry run measures the standby's real rate. */
+const SLOW_REVISIONS_PER_SECOND = 200;
+
+/** Adds what only the server knows to a mode's answer: the promotion queue and options, and stalls. Pure. */
 export function failoverOf(status: Status, ofMode: FailoverStatus): FailoverStatus {
   const { phase, promotion, stall } = status;
   const situation = situationOf(status);
@@ -16,6 +20,16 @@ export function failoverOf(status: Status, ofMode: FailoverStatus): FailoverStat
       : 'a promotion is already in progress';
     return blockedBy({ code: 'PROMOTE_UNDER_WAY', message });
   }
-  const isStalled = stall !== undefined && stall.side !== 'source';
-  return isStalled && ofMode.answer === 'yes' ? undecided('replication has stalled') : ofMode;
+  if (ofMode.answer !== 'yes') return ofMode;
+  if (stall !== undefined && stall.side !== 'source') return undecided('replication has stalled');
+  return ofMode.via === undefined && mayExceedBumpLimit(status)
+    ? undecided('the stored --bump-revision may need more time than --bump-limit allows')
+    : ofMode;
+}
+
+function mayExceedBumpLimit({ promotion_options, positions, destination }: Status): boolean {
+  const { bumpMargin, bumpLimit } = failoverWith(promotion_options);
+  if (bumpMargin === undefined) return false;
+  const revisions = positions.source_revision + bumpMargin - destination.revision;
+  return bumpLimit === 0 || revisions > bumpLimit * SLOW_REVISIONS_PER_SECOND;
 }
