@@ -101,7 +101,7 @@ function metrics(): string {
     const where = describeConfigurations(metric.appliesTo);
     return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${where} | ${metric.help} |`;
   });
-  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
+  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode. A [gateway](../gateway.md) exports only those marked \`gateway\`.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

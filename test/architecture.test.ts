@@ -29,6 +29,7 @@ const FOLDERS = [
   'mirror',
   'sources',
   'replica',
+  'gateway',
   'init',
   'pair',
   'cli',
@@ -77,7 +78,7 @@ const MIRROR_FOLDERS = [
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
 const LEARNER_ONLY = ['apply', 'raft', 'transport', 'learner'];
 const PURE =
-  /^(base\/model|etcd\/(wire|paging\/page-cursor)|raft|apply|mirror\/writer\/planner|replica\/core)\b/;
+  /^(base\/model|etcd\/(wire|paging\/page-cursor)|raft|apply|mirror\/writer\/planner|replica\/core|gateway\/(route|identify|memory))\b/;
 /** A file with more code than this almost certainly has a second job. Comments do not count. */
 const MAX_CODE_LINES = 490;
 /** A state machine is easier to check in one piece, so these may be longer. */
@@ -115,9 +116,11 @@ test('imports point down', () => {
   expect(imports((from, to) => level(to) > level(from))).toEqual([]);
 });
 
-test('neither mode imports the other', () => {
+test('the two modes and the gateway do not import each other', () => {
   const modeOf = (file: string): string | undefined =>
-    ({ mirror: 'mirror', sources: 'mirror', replica: 'replica' })[folderOf(file)];
+    ({ mirror: 'mirror', sources: 'mirror', replica: 'replica', gateway: 'gateway' })[
+      folderOf(file)
+    ];
   const crosses = (from: string, to: string): boolean =>
     modeOf(from) !== undefined && modeOf(to) !== undefined && modeOf(from) !== modeOf(to);
   expect(imports(crosses)).toEqual([]);
@@ -211,7 +214,13 @@ test('commands get their options in the current direction', () => {
       'promote/confirm-cleanup',
       'switchover/switchover',
     ],
-    haveNoDirection: ['maintain/auth', 'maintain/release', 'maintain/reset', 'setup/config'],
+    haveNoDirection: [
+      'gateway',
+      'maintain/auth',
+      'maintain/release',
+      'maintain/reset',
+      'setup/config',
+    ],
     leaveItToTheMode: [
       'failback/failback',
       'maintain/leave',

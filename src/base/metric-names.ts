@@ -14,12 +14,15 @@ function metricOfKind<Kind extends string>(kind: Kind) {
   return (help: string, ...labels: readonly string[]) => ({ kind, help, labels });
 }
 
+/** A service in one configuration, or a gateway. */
+export type MetricScope = Configuration | 'gateway';
+
 type Scoped<Rows> = {
-  readonly [Name in keyof Rows]: Rows[Name] & { readonly appliesTo: readonly Configuration[] };
+  readonly [Name in keyof Rows]: Rows[Name] & { readonly appliesTo: readonly MetricScope[] };
 };
 
 function appliesTo<Rows extends Record<string, object>>(
-  configurations: readonly Configuration[],
+  configurations: readonly MetricScope[],
   rows: Rows,
 ): Scoped<Rows> {
   const scoped = Object.entries(rows).map(([name, row]) => [
@@ -303,6 +306,39 @@ export const METRICS = {
     etcd_syncer_replica_sent_bytes_total: counter(
       'Bytes of entries sent to the standby, summed over its members.',
     ),
+  }),
+  ...appliesTo(['gateway'], {
+    etcd_syncer_gateway_ready: gauge(
+      '1 while the gateway has a member to forward new connections to.',
+    ),
+    etcd_syncer_gateway_serving: gauge(
+      '1 for the cluster that gets new connections: source or destination, as configured.',
+      'cluster',
+    ),
+    etcd_syncer_gateway_epoch: gauge(
+      'Highest epoch of the primary record; absent without a record, and in a conflict.',
+    ),
+    etcd_syncer_gateway_conflict: gauge('1 while the primary records are in conflict.'),
+    etcd_syncer_gateway_problems: gauge("Problems that the gateway's status lists."),
+    etcd_syncer_gateway_healthy_members: gauge(
+      'Members that respond, have a leader and belong to the cluster.',
+      'cluster',
+    ),
+    etcd_syncer_gateway_connections: gauge('Open client connections, including those that wait.'),
+    etcd_syncer_gateway_waiting_connections: gauge('Client connections that wait for a member.'),
+    etcd_syncer_gateway_max_connections: gauge(
+      '--max-connections, or less if the limit on open files is too low.',
+    ),
+    etcd_syncer_gateway_accepted_total: counter('Client connections that were accepted.'),
+    etcd_syncer_gateway_rejected_total: counter('Client connections beyond the limit.'),
+    etcd_syncer_gateway_expired_total: counter(
+      'Client connections that timed out while waiting for a member.',
+    ),
+    etcd_syncer_gateway_connect_failures_total: counter(
+      'Failed attempts to connect a client to a member.',
+    ),
+    etcd_syncer_gateway_sent_bytes_total: counter('Bytes forwarded from clients to members.'),
+    etcd_syncer_gateway_received_bytes_total: counter('Bytes forwarded from members to clients.'),
   }),
 };
 

@@ -1,7 +1,6 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { Counter, collectDefaultMetrics, Gauge, Histogram, Registry } from 'prom-client';
-import { METRICS, type MetricName } from './metric-names.ts';
-import type { Configuration } from './model/configuration.ts';
+import { METRICS, type MetricName, type MetricScope } from './metric-names.ts';
 
 type NameOf<Kind> = {
   [Name in MetricName]: (typeof METRICS)[Name]['kind'] extends Kind ? Name : never;
@@ -30,7 +29,7 @@ export class Metrics {
    * @param configuration the --source and --mode in use. Metrics that do not apply to it can be set
    *   but are not exported; undefined exports all.
    */
-  constructor(configuration?: Configuration) {
+  constructor(configuration?: MetricScope) {
     for (const [name, { kind, help, labels, appliesTo }] of Object.entries(METRICS)) {
       const applies = configuration === undefined || appliesTo.includes(configuration);
       const common = { name, help, labelNames: labels, registers: applies ? [this.#registry] : [] };

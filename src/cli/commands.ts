@@ -14,6 +14,7 @@ export const COMMANDS: Readonly<Record<string, Loader>> = {
   config: async () => (await import('./setup/config.ts')).configCommand,
   bootstrap: async () => (await import('./setup/bootstrap.ts')).bootstrapCommand,
   adopt: async () => (await import('./setup/adopt.ts')).adoptCommand,
+  gateway: async () => (await import('./gateway.ts')).gatewayCommand,
   status: async () => (await import('./inspect/status.ts')).statusCommand,
   'log-level': async () => (await import('./maintain/log-level.ts')).logLevelCommand,
   check: async () => (await import('./check/check.ts')).checkCommand,
@@ -39,7 +40,7 @@ export const COMMANDS: Readonly<Record<string, Loader>> = {
 
 /** The commands by task, in the order of the program's help. */
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  'Set up:': ['init', 'preflight', 'run', 'config', 'bootstrap', 'adopt'],
+  'Set up:': ['init', 'preflight', 'run', 'config', 'bootstrap', 'adopt', 'gateway'],
   'Monitor:': ['status', 'check', 'probe', 'explain'],
   'Fail over and back:': ['promote', 'switchover', 'failback'],
   'Recover from a bad write:': ['history', 'undo', 'restore'],

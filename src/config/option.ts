@@ -73,14 +73,25 @@ const COMMANDS = [
   'snapshot-export',
   'history',
   'undo',
+  'gateway',
 ] as const;
 export type Command = (typeof COMMANDS)[number];
 
 /** For each part of the program, the commands that need it and therefore take its options. */
 export const COMMANDS_USING = {
   all: COMMANDS,
-  source: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote'],
-  sourceClient: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote', 'history', 'undo'],
+  source: ['run', 'bootstrap', 'check', 'probe', 'leave', 'promote', 'gateway'],
+  sourceClient: [
+    'run',
+    'bootstrap',
+    'check',
+    'probe',
+    'leave',
+    'promote',
+    'history',
+    'undo',
+    'gateway',
+  ],
   destinationClient: [
     'run',
     'bootstrap',
@@ -91,6 +102,7 @@ export const COMMANDS_USING = {
     'switchover',
     'history',
     'undo',
+    'gateway',
   ],
   learner: ['run', 'bootstrap', 'leave', 'promote'],
   standby: ['run', 'check', 'probe', 'leave', 'promote', 'release'],

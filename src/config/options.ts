@@ -1,6 +1,7 @@
 import { type Option, optionOf, type ValuesOf } from './option.ts';
 import { CHECKS_OPTIONS } from './options/checks.ts';
 import { DESTINATION_OPTIONS } from './options/destination.ts';
+import { GATEWAY_OPTIONS } from './options/gateway.ts';
 import { HA_OPTIONS } from './options/ha.ts';
 import { HTTP_OPTIONS } from './options/http.ts';
 import { LEARNER_OPTIONS } from './options/learner.ts';
@@ -23,6 +24,7 @@ const GROUPS = {
   Promotion: PROMOTION_OPTIONS,
   'High availability': HA_OPTIONS,
   'HTTP port': HTTP_OPTIONS,
+  Gateway: GATEWAY_OPTIONS,
   'Data directory, logging and general options': PROGRAM_OPTIONS,
 } as const;
 
@@ -36,6 +38,7 @@ const ROWS = {
   ...PROMOTION_OPTIONS,
   ...HA_OPTIONS,
   ...HTTP_OPTIONS,
+  ...GATEWAY_OPTIONS,
   ...PROGRAM_OPTIONS,
 } as const;
 

@@ -17,6 +17,7 @@ export const OPTIONS_OF_COMMAND: Readonly<Record<string, Command>> = {
   config: 'run',
   bootstrap: 'bootstrap',
   adopt: 'run',
+  gateway: 'gateway',
   status: 'status',
   'log-level': 'status',
   check: 'check',

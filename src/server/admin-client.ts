@@ -7,7 +7,7 @@ import { LOOPBACK } from '../base/util/loopback.ts';
 import { socketPath } from '../base/util/socket-path.ts';
 import { HTTP_OPTIONS, type HttpConfig } from '../config/options/http.ts';
 import { PROGRAM_OPTIONS, type ProgramConfig } from '../config/options/program.ts';
-import { ADMIN_SOCKET, type DataDir } from '../storage/data-dir/data-dir.ts';
+import type { DataDir } from '../storage/data-dir/data-dir.ts';
 import { readToken } from './http/admin-auth.ts';
 import { HTTP_LISTEN_PATH } from './http/admin-socket.ts';
 import type { HttpOptions } from './http/server.ts';
@@ -36,6 +36,8 @@ export function httpOptionsOf(config: HttpConfig): HttpOptions {
 export type AdminRequest = Omit<CallOptions, 'token' | 'tls' | 'socketPath'> & {
   /** Sends the admin token, if one is configured. Other requests never carry it. */
   readonly asOperator?: boolean;
+  /** Otherwise a gateway's status means that no service is running at that address. */
+  readonly acceptsGateway?: boolean;
 };
 
 /** A client for the HTTP API of a running etcd-syncer. */
@@ -84,7 +86,11 @@ export async function openRemote(
   });
   return {
     url,
-    call: async request => await call(url, withCredentials(request)),
+    call: async request => {
+      const response = await call(url, withCredentials(request));
+      if (request.acceptsGateway || !Object.hasOwn(response ?? {}, 'gateway')) return response;
+      throw new SyncerError('STATUS_UNREACHABLE', `${url} is a gateway, not the service`);
+    },
     stream: async request => await openStream(url, withCredentials(request)),
     [Symbol.dispose]: () => tls.close(),
   };
@@ -198,7 +204,7 @@ async function httpListenOf(dataDir: DataDir): Promise<string | undefined> {
 
 async function sendToSocket<T>(dataDir: DataDir, send: Send<T>, request: AdminRequest): Promise<T> {
   const url = socketUrl(dataDir);
-  const socket = await socketPath(dataDir.path, ADMIN_SOCKET).catch((cause: unknown) => {
+  const socket = await socketPath(dataDir.path, dataDir.socketName).catch((cause: unknown) => {
     throw new SyncerError('STATUS_UNREACHABLE', `${url}: ${errorText(cause)}`, {}, { cause });
   });
   try {

@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
+import { GatewayProcess } from '../kit/gateway.ts';
 import { freePort, freePortRange } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { Syncer } from '../kit/syncer.ts';
@@ -117,13 +118,20 @@ async function runRows({ mode, fault, sides }: Case): Promise<void> {
     expect(code, context).toBe(0);
     return output;
   };
+  const expectGateway = async (isRefused: boolean) => {
+    await using gateway = await GatewayProcess.start(clusters);
+    if (isRefused) await gateway.untilStatusHas('list only one cluster');
+    await gateway.untilServing(isRefused ? undefined : 'source');
+    if (!isRefused) expect(await gateway.reaches(source)).toBe(true);
+  };
 
   for (const row of ROWS) {
     if ((row.mode ?? mode) !== mode || (row.isHarmless && !IS_NIGHTLY)) continue;
     await bring(syncer, row.service);
     if (row.overwrites) await standby.etcdctl(['put', 'kept', 'standby']);
     const isRefused = fault === 'foreign' && sides.some(side => row.refusesMixed?.includes(side));
-    if (isRefused) await expectRefusal(row);
+    if (row.command === 'gateway') await expectGateway(isRefused);
+    else if (isRefused) await expectRefusal(row);
     else if (row.command !== 'run') await expectOutcome(row);
     if (row.command === 'run') {
       // The foreign cluster takes the address only after the first start.

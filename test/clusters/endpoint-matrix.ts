@@ -34,6 +34,7 @@ export const ROWS: readonly Row[] = [
   { command: 'preflight', refusesMixed: BOTH, isHarmless: true },
   { command: 'check', isHarmless: true },
   { command: 'check --repair', mode: 'mirror' },
+  { command: 'gateway', refusesMixed: ['source'], isHarmless: true },
   { command: 'probe --count=2' },
   { command: 'lift', mode: 'mirror', isHarmless: true },
   { command: 'auth held', mode: 'mirror', isHarmless: true },

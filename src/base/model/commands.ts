@@ -32,6 +32,7 @@ export const COMMAND_FORMS = {
   init: 'sets up a new pair',
   preflight: READS,
   config: READS,
+  gateway: READS,
   status: READS,
   explain: READS,
   history: READS,

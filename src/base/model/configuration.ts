@@ -27,6 +27,6 @@ export function flagsOf(configuration: Configuration): string {
 }
 
 /** Lists configurations for a reference page or help text. */
-export function describeConfigurations(configurations: readonly Configuration[]): string {
+export function describeConfigurations(configurations: readonly string[]): string {
   return configurations.length === CONFIGURATIONS.length ? 'all' : configurations.join(', ');
 }

@@ -4,8 +4,14 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { printable, printableData } from '../../base/util/printable.ts';
 import type { Config } from '../../config/options.ts';
 import { startCommand } from '../../config/systemd.ts';
+import {
+  formatGatewayLine,
+  formatGatewayStatus,
+  type GatewayStatus,
+} from '../../gateway/status.ts';
+import { isGatewayDirectory } from '../../pair/find/gateway-directory.ts';
 import { fetchOwnStatus } from '../../pair/own-status.ts';
-import type { RunningSyncer } from '../../server/admin-client.ts';
+import { openSocket, type RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
 import type { Terminal } from '../../server/status/text/text-layout.ts';
@@ -29,6 +35,7 @@ Examples:
 
 interface StatusFlags {
   readonly json?: boolean;
+  readonly gateway?: boolean;
   readonly watch?: boolean;
   readonly verbose?: boolean;
   readonly exitCode?: boolean;
@@ -37,10 +44,11 @@ interface StatusFlags {
 
 export function statusCommand(parent: Command): void {
   addOptions(parent.command('status'), 'status')
-    .description('show the status of a running etcd-syncer')
+    .description('show the status of a running etcd-syncer or gateway')
     .option('--json', 'print the JSON response of /status')
     .option('-v, --verbose', 'add log positions, counters and connections')
     .addOption(new Option('--exit-code', 'report the verdict in the exit code').conflicts('watch'))
+    .option('--gateway', 'show the gateway that shares --data-dir with the service')
     .option('--watch', 'keep updating: redraw on a terminal, otherwise print one line per update')
     .option('--interval <seconds>', 'with --watch: time between updates', parseSeconds, 1)
     .addHelpText('after', EXAMPLES)
@@ -48,14 +56,10 @@ export function statusCommand(parent: Command): void {
       const config = configOf(options);
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, config, options);
-      const status = await fetchOwnStatus(running, config).catch(error =>
-        explainSilence(error, config),
+      const status = await fetchAny(running, config, options).catch(error =>
+        wantsGateway(config, options) ? Promise.reject(error) : explainSilence(error, config),
       );
-      printResult(
-        options,
-        status,
-        () => `${formatStatus(printableData(status), stdoutTerminal(), options.verbose)}\n`,
-      );
+      printResult(options, status, () => `${formatAny(status, options)}\n`);
       if (options.exitCode === true)
         process.exitCode = VERDICT_EXIT_CODES[status.verdict?.state ?? 'warning'];
     });
@@ -64,6 +68,30 @@ export function statusCommand(parent: Command): void {
 /** Throws STATUS_UNREACHABLE if the process does not respond. */
 export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise<Status> {
   return (await running.call({ path: '/status' })) as Status;
+}
+
+function wantsGateway({ httpUrl, dataDir }: Config, { gateway }: StatusFlags): boolean {
+  return gateway === true || (httpUrl === undefined && isGatewayDirectory(dataDir));
+}
+
+async function fetchAny(
+  running: RunningSyncer,
+  config: Config,
+  flags: StatusFlags,
+): Promise<Status | GatewayStatus> {
+  const request = { path: '/status?fresh', acceptsGateway: true };
+  if (config.httpUrl !== undefined) return (await running.call(request)) as Status | GatewayStatus;
+  if (!wantsGateway(config, flags)) return await fetchOwnStatus(running, config);
+  const socket = await openSocket(config.dataDir.gateway);
+  if (socket !== undefined) return (await socket.call(request)) as GatewayStatus;
+  const text = `no gateway is running with --data-dir=${config.dataDir}, or this user may not open that directory`;
+  throw new SyncerError('STATUS_UNREACHABLE', text);
+}
+
+function formatAny(status: Status | GatewayStatus, { verbose }: StatusFlags): string {
+  return 'gateway' in status
+    ? formatGatewayStatus(printableData(status), stdoutTerminal())
+    : formatStatus(printableData(status), stdoutTerminal(), verbose);
 }
 
 function explainSilence(error: unknown, { config, mode }: Config): never {
@@ -97,11 +125,11 @@ async function renderUpdate(
 ): Promise<string> {
   const at = new Date().toISOString();
   try {
-    const status = await fetchOwnStatus(running, config);
+    const status = await fetchAny(running, config, flags);
     if (flags.json === true) return JSON.stringify(status);
-    if (isDrawn)
-      return `${running.url}  ${at}\n\n${formatStatus(printableData(status), stdoutTerminal(), flags.verbose)}`;
-    return `${at}  ${printable(formatStatusLine(status))}`;
+    const name = 'gateway' in status ? status.gateway.listen_addr : running.url;
+    if (isDrawn) return `${printable(name)}  ${at}\n\n${formatAny(status, flags)}`;
+    return `${at}  ${printable('gateway' in status ? formatGatewayLine(status) : formatStatusLine(status))}`;
   } catch (error) {
     if (!(error instanceof SyncerError)) throw error;
     const { code, message } = error;

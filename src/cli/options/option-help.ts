@@ -21,6 +21,7 @@ const SHORT_FOOTER = '\nUse --help-all to list every option.';
 const COMMON_FLAGS: Readonly<Record<string, string>> = {
   init: 'source-endpoints dest-endpoints out source-pki dest-pki issue-certificates source-user source-password-file mode',
   run: 'source source-endpoints join listen-peer-urls initial-advertise-peer-urls dest-endpoints mode prefix history-retention ha http-listen',
+  gateway: 'source-endpoints dest-endpoints listen-addr metrics-addr max-connections',
   preflight: 'source source-endpoints dest-endpoints mode json',
   bootstrap: 'snapshot from-source standby-out dry-run json source-endpoints dest-endpoints',
   check: 'only-prefix sample max-load repair yes json',

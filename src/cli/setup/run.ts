@@ -1,12 +1,9 @@
 import type { Command } from 'commander';
-import { captureRuntimeWarnings } from '../../base/console-capture.ts';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { createLogger } from '../../base/logger.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
 import type { Configuration } from '../../base/model/configuration.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
 import { contextOf } from '../../config/context.ts';
-import { completeCommands } from '../../config/suggestions.ts';
 import { configWarnings } from '../../config/warnings.ts';
 import { announceService } from '../../pair/find/service-list.ts';
 import { Server } from '../../server/server.ts';
@@ -14,6 +11,7 @@ import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { chosenConfiguration } from '../options/option-help.ts';
+import { createServiceLogger, handleSignals } from '../terminal/daemon.ts';
 import { logPreflight } from './log-preflight.ts';
 
 const EXAMPLES: Readonly<Record<Configuration, string>> = {
@@ -43,36 +41,11 @@ export function runCommand(parent: Command): void {
       limitHeapGrowth();
       const loaded = settingsOf(options);
       const config = await completeConfig(loaded.config);
-      const logger = createLogger({
-        level: config.logLevel,
-        format: config.logFormat,
-        rewrite: text => completeCommands(text, config.serviceFlags),
-      });
-      captureRuntimeWarnings(logger);
+      const logger = createServiceLogger(config);
       const context = contextOf(config, logger);
       const mode = modeOf(config);
       const server = new Server(context, mode.create);
-      let stopping = false;
-      const stop = (): void => {
-        if (stopping) process.exit(3);
-        stopping = true;
-        logger.info('shutting down after the writes in flight; a second signal exits immediately');
-        server.stop();
-      };
-      // Without this handler, Node.js would exit with its own exit code, and the log would have no
-      // error code.
-      const crash = (error: unknown): never => {
-        const failure = toSyncerError(error);
-        logger.fatal({ code: failure.code, error: failure }, 'unhandled error');
-        process.exit(3);
-      };
-      process.on('uncaughtException', crash);
-      process.on('unhandledRejection', crash);
-      process.on('SIGTERM', stop);
-      process.on('SIGINT', stop);
-      process.on('SIGUSR2', () => {
-        logger.level = logger.level === 'debug' ? config.logLevel : 'debug';
-      });
+      handleSignals(logger, 'shutting down after the writes in flight', () => server.stop());
       const stopPreflight = new AbortController();
       let preflight: Promise<void> | undefined;
       try {

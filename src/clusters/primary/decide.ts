@@ -9,6 +9,8 @@ export type PairSide = (typeof PAIR_SIDES)[number];
 export interface Following {
   readonly source: bigint;
   readonly state: 'following' | 'rehearsing' | 'promoting';
+  /** Set if it has virtual members, but would not tell the reader whether one of them leads. */
+  readonly isAssumed?: true;
 }
 
 /** What one cluster says, about all pairs that it is part of or has copied. */

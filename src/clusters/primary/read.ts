@@ -8,6 +8,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
+import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import type { ClusterView, Following } from './decide.ts';
 import { decodePrimaryRecord, type PrimaryRecord, type Roles } from './record.ts';
 
@@ -22,17 +23,21 @@ const REHEARSAL = z.object({ format: z.literal(2), source: HEX_ID, standby: HEX_
 const VERSIONED = z.object({ format: z.number() });
 
 type Reader = Pick<EtcdClient, 'range' | 'memberList' | 'status'>;
+type Members = pb.MemberListResponse['members'];
 
 /**
  * Reads what a cluster says about its role, in either mode. The login needs only read access to the
  * checkpoint prefix. The read is linearizable, so it fails at a cluster without a leader.
+ *
+ * @param members the member list, if the caller has just read it
  */
 export async function readClusterView(
   client: Reader,
   checkpointPrefix: string,
+  members?: Members,
 ): Promise<ClusterView & { readonly clusterId: bigint }> {
   // A promotion writes its key before it removes the virtual members, so this order misses neither.
-  const follows = await readVirtualLeader(client);
+  const follows = await readVirtualLeader(client, members ?? (await client.memberList()).members);
   const prefix = utf8ToByteString(checkpointPrefix);
   const { header, kvs, more } = await client.range({ ...keysUnder(prefix), limit: MAX_KEYS });
   if (more) {
@@ -72,17 +77,19 @@ function stateOfCheckpoint(value: Uint8Array): Following['state'] | undefined {
 }
 
 /** A primary has virtual members too while a switchover begins, but one of its own members leads it. */
-async function readVirtualLeader(client: Reader): Promise<Following[]> {
-  const { members } = await client.memberList();
+async function readVirtualLeader(client: Reader, members: Members): Promise<Following[]> {
   const names = members.map(({ name }) => VIRTUAL_NAME.exec(name ?? ''));
   const source = names.find(Boolean)?.[1];
   if (source === undefined) return [];
   // Some releases tell only root who leads. The cluster then counts as a standby, which is the safe side.
-  const leader = toId((await unlessDenied(client.status()))?.leader);
+  const status = await unlessDenied(client.status());
+  const leader = toId(status?.leader);
   const isSelfLed = members.some(
     ({ ID, clientURLs }, i) => toId(ID) === leader && !names[i] && clientURLs?.length,
   );
   if (isSelfLed) return [];
   const state = names.some(name => name?.[2]) ? 'promoting' : 'following';
-  return [{ source: HEX_ID.parse(source), state }];
+  return [
+    { source: HEX_ID.parse(source), state, ...(status === undefined && { isAssumed: true }) },
+  ];
 }

@@ -62,6 +62,8 @@ export interface EtcdClientOptions extends TokenOptions {
    * than grpc-js. Meant for clients that only read: see the restrictions at `txn`.
    */
   readonly usesHttp2?: boolean;
+  /** With `usesHttp2`, for a client that polls: not every "no leader" costs a new connection. */
+  readonly waitsForLeader?: boolean;
   /** With `usesHttp2`, decides whether ranges and watches are requested in gzip. */
   readonly compression?: ResponseCompression | undefined;
   /**
@@ -149,7 +151,7 @@ export class EtcdConnection {
       requiresLeader: () => this.requiresLeader,
       onMoved: () => this.#paths.failedOver(),
     });
-    this.#http2 = new Http2Calls(options.tls);
+    this.#http2 = new Http2Calls(options.tls, options.waitsForLeader);
     options.tls?.onChange(this.#disconnect);
   }
 

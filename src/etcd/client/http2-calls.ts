@@ -16,6 +16,8 @@ const STREAMS_PER_CONNECTION = 32;
  * be queued behind theirs.
  */
 const MAX_EXTENSIONS = 12;
+/** With `waitsForLeader`, the minimum age at which a leaderless member's connection is replaced. */
+const LEADERLESS_MS = 5_000;
 
 interface UnaryRequest extends GrpcRequest {
   readonly message: Uint8Array;
@@ -29,6 +31,7 @@ interface UnaryRequest extends GrpcRequest {
 
 interface PooledConnection {
   readonly connection: Http2Connection;
+  readonly createdMs: number;
   readonly streams: Set<GrpcCall>;
   /** The server's SETTINGS_MAX_CONCURRENT_STREAMS. Node.js queues the calls that exceed it. */
   limit: number;
@@ -44,13 +47,15 @@ interface PooledConnection {
  */
 export class Http2Calls {
   readonly #tls: TlsSource | undefined;
+  readonly #waitsForLeader: boolean;
   #endpoint = '';
   #pool: PooledConnection[] = [];
   /** The limit that was announced last, which a new connection assumes until it has its own. */
   #lastLimit = Number.POSITIVE_INFINITY;
 
-  constructor(tls: TlsSource | undefined) {
+  constructor(tls: TlsSource | undefined, waitsForLeader = false) {
     this.#tls = tls;
+    this.#waitsForLeader = waitsForLeader;
   }
 
   /** False if the next call there would open the first connection. */
@@ -128,6 +133,8 @@ export class Http2Calls {
   /** Several members may be behind one address, so a new connection may reach a healthy one. */
   #reconnectAfter(error: ServiceError | null, used: PooledConnection): void {
     if (error === null || !isEndpointFailure(error)) return;
+    const mayWait = this.#waitsForLeader && performance.now() - used.createdMs < LEADERLESS_MS;
+    if (mayWait && error.details.includes('no leader')) return;
     if (this.#pool.includes(used)) this.#reconnect();
   }
 
@@ -177,6 +184,7 @@ export class Http2Calls {
     });
     const pooled: PooledConnection = {
       connection,
+      createdMs: performance.now(),
       streams: new Set(),
       limit: this.#lastLimit,
       isAbandoned: false,

@@ -7,6 +7,7 @@ import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { describeClusters } from '../describe.ts';
 import { isOwned, isTrustedFile, realPathOf, unlessAbsent } from './access.ts';
 import { type Candidate, covers } from './choose.ts';
+import { isGatewayDirectory } from './gateway-directory.ts';
 import { foldersWithService } from './listening-sockets.ts';
 import { listServices } from './service-list.ts';
 
@@ -36,7 +37,9 @@ export function findCandidates(
       .filter(isInScope)
       .sort()
       .map(path => directoryAt('service', path, files)),
-    ...existing(String(OPTIONS.dataDir.default)).map(path => directoryAt('folder', path, files)),
+    ...existing(String(OPTIONS.dataDir.default))
+      .filter(path => !isGatewayDirectory(new DataDir(path)))
+      .map(path => directoryAt('folder', path, files)),
     ...files,
   ];
   return all.length === 1 ? all : all.filter(candidate => !isUnusedExample(candidate));

@@ -9,7 +9,7 @@ import { pathOf, type RequestHandler, serveRequests } from '../../base/http/requ
 import type { Logger } from '../../base/logger.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { socketPath } from '../../base/util/socket-path.ts';
-import { ADMIN_SOCKET, type DataDir } from '../../storage/data-dir/data-dir.ts';
+import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 
 /**
  * Served on the socket only. A command uses it to check that its --http-listen does not select a
@@ -39,7 +39,7 @@ export async function openAdminSocket(options: AdminSocketOptions): Promise<Asyn
     if (pathOf(request) === HTTP_LISTEN_PATH) replyJson(response, { listen });
     else handler(request, response);
   });
-  const socket = await socketPath(dataDir.path, ADMIN_SOCKET);
+  const socket = await socketPath(dataDir.path, dataDir.socketName);
   const close = async (): Promise<void> => {
     const closed = new Promise(resolve => server.close(resolve));
     connections.destroyAll();

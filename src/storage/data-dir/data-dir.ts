@@ -73,6 +73,8 @@ const NAMES = {
  * directory is emptied.
  */
 export const ADMIN_SOCKET = 'admin.sock';
+/** Commands find services by the name of their socket, and must not find a gateway. */
+const GATEWAY_SOCKET = 'gateway.sock';
 
 /** Likewise kept at the top of the directory, where it says which of its folders is in use. */
 const SWITCHOVER_RECORD = 'switchover.json';
@@ -126,10 +128,12 @@ const REVISION_FORMAT: FileFormat<number> = {
 export class DataDir {
   readonly path: string;
   readonly #root: DataDir | undefined;
+  readonly socketName: string;
 
-  constructor(path: string, root?: DataDir) {
+  constructor(path: string, root?: DataDir, socketName = ADMIN_SOCKET) {
     this.path = path;
     this.#root = root;
+    this.socketName = socketName;
   }
 
   /** --data-dir itself, of which this directory is a folder after a switchover. */
@@ -165,7 +169,12 @@ export class DataDir {
 
   /** The Unix socket through which local commands administer the process that holds the lock. */
   get adminSocket(): string {
-    return join(this.root.path, ADMIN_SOCKET);
+    return join(this.root.path, this.socketName);
+  }
+
+  /** A gateway's folder has its own lock, so the service can run in the same directory. */
+  get gateway(): DataDir {
+    return new DataDir(join(this.root.path, 'gateway'), undefined, GATEWAY_SOCKET);
   }
 
   /** With --mode=replica: the direction of replication, and any unfinished switchover. */

@@ -64,7 +64,9 @@ longTest("a login that reads only the prefix recognizes a replica's standby", as
   pair.syncer.start();
   await pair.syncer.caughtUp();
   const { clusterId: source } = await viewOf(pair.source, 'reader');
-  expect((await viewOf(pair.standby, 'reader')).follows).toEqual([{ source, state: 'following' }]);
+  expect((await viewOf(pair.standby, 'reader')).follows).toMatchObject([
+    { source, state: 'following' },
+  ]);
   await pair.command(['switchover', '--yes']);
   expect(await decideAt(pair.standby, 'reader')).toMatchObject({
     primary: 'destination',

@@ -194,10 +194,10 @@ export const LOCAL_ERRORS = {
     appliesTo: APPLIES.learner,
   },
   HTTP_LISTEN: {
-    what: 'etcd-syncer cannot open its HTTP port for health and metrics.',
+    what: 'etcd-syncer cannot open its HTTP port for health and metrics, or a port of the gateway.',
     why: 'The address is already in use, or does not belong to this host.',
     action:
-      'If the message says that the address is in use, find the process with `ss -ltnp`, and either stop it or choose another port with --http-listen. If the address does not belong to this host, correct --http-listen. Then start etcd-syncer again.',
+      'If the message says that the address is in use, find the process with `ss -ltnp`, and either stop it or choose another port with --http-listen. If the address does not belong to this host, correct --http-listen. For a gateway, the options are --listen-addr and --metrics-addr. Then start etcd-syncer again.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

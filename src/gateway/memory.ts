@@ -1,0 +1,23 @@
+import type { Claim, PairSide } from '../clusters/primary/decide.ts';
+
+export type BySide<T> = Readonly<Record<PairSide, T>>;
+
+/** What a gateway must not forget when a cluster falls silent, or when it restarts. */
+export interface Memory {
+  /** undefined for a cluster that has never responded. */
+  readonly ids: BySide<bigint | undefined>;
+  /** The record with the highest epoch so far. */
+  readonly claim?: Claim | undefined;
+  /** True once the source has been served for lack of any record. */
+  readonly hasServed?: boolean | undefined;
+  /** True if the supposed primary was last seen in a rehearsal, whose tests may delete its mark. */
+  readonly isRehearsing?: boolean | undefined;
+  /** Stands until both clusters agree, or a record has a higher epoch. */
+  readonly conflict?: { readonly text: string; readonly epoch: number } | undefined;
+}
+
+export const NO_MEMORY: Memory = { ids: { source: undefined, destination: undefined } };
+
+export function bySide<T>(of: (side: PairSide) => T): BySide<T> {
+  return { source: of('source'), destination: of('destination') };
+}

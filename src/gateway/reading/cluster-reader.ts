@@ -1,0 +1,148 @@
+import type { ClusterView } from '../../clusters/primary/decide.ts';
+import { chooseCluster, expectedId } from '../identify.ts';
+import type { Route } from '../route.ts';
+import type { MemberStatus } from '../status.ts';
+import { MemberReader, type MemberReaderOptions, type Reading } from './member-reader.ts';
+import { discoverUrls, PathChoice } from './members.ts';
+
+/** How long a starting gateway waits for an endpoint that does not respond at all. */
+const START_MS = 2_000;
+/** How long a member may fail while another works. After an election, they recover one by one. */
+const EVICT_MS = 2_000;
+
+interface ClusterReaderOptions extends Omit<MemberReaderOptions, 'clusterId' | 'shouldPoll'> {
+  /** In order of preference. */
+  readonly endpoints: readonly string[];
+  readonly discovered: readonly string[];
+  readonly route: () => Route;
+}
+
+/** Combines what the endpoints of one cluster say. */
+export class ClusterReader implements AsyncDisposable {
+  readonly #options: ClusterReaderOptions;
+  readonly #paths = new PathChoice();
+  readonly #startedMs = performance.now();
+  #members: readonly MemberReader[];
+  #inUse: readonly string[] = [];
+
+  constructor(options: ClusterReaderOptions) {
+    this.#options = options;
+    const urls = new Set([...options.endpoints, ...options.discovered]);
+    this.#members = [...urls].map(url => this.#startReader(url));
+  }
+
+  /** undefined without a healthy member. */
+  get view(): ClusterView | undefined {
+    return this.#latest?.view;
+  }
+
+  /** True while the first view may still arrive. */
+  get isStarting(): boolean {
+    if (this.view !== undefined) return false;
+    return this.#isIdentifying || this.#own.some(member => member.isUntried);
+  }
+
+  /** One URL for each healthy member. */
+  get inUse(): readonly string[] {
+    return this.#inUse;
+  }
+
+  /** The healthy URLs of members that have a better one. */
+  get spare(): readonly string[] {
+    return this.#healthy.map(({ url }) => url).filter(url => !this.#inUse.includes(url));
+  }
+
+  /** The URLs whose clients would be better off at another member. */
+  get failed(): readonly string[] {
+    const isLasting = ({ sinceMs }: MemberReader): boolean =>
+      performance.now() - sinceMs > EVICT_MS;
+    if (!this.#healthy.some(isLasting)) return [];
+    return this.#members.filter(each => !each.isHealthy && isLasting(each)).map(({ url }) => url);
+  }
+
+  get discovered(): readonly string[] {
+    return this.#members
+      .map(({ url }) => url)
+      .filter(url => !this.#options.endpoints.includes(url));
+  }
+
+  get status(): readonly MemberStatus[] {
+    return this.#members.map(member => ({
+      url: member.url,
+      healthy: this.#healthy.includes(member),
+      in_use: this.#inUse.includes(member.url),
+      discovered: !this.#options.endpoints.includes(member.url),
+      error: this.#errorOf(member),
+    }));
+  }
+
+  /** Follows the member list, and chooses each member's path. */
+  async update(): Promise<void> {
+    const paths = this.#healthy.flatMap(({ url, sinceMs, reading }) =>
+      reading === undefined ? [] : { url, sinceMs, memberId: reading.memberId },
+    );
+    this.#inUse = this.#paths.choose(paths, performance.now());
+    const { endpoints, route, side } = this.#options;
+    const latest = this.#latest;
+    if (latest === undefined || latest.view.clusterId !== route().memory.ids[side]) return;
+    const before = new Map(this.#members.map(member => [member.url, member]));
+    const found = discoverUrls(latest.advertised, endpoints, [...before.keys()]);
+    const urls = new Set([...endpoints, ...found]);
+    this.#members = [...urls].map(url => before.get(url) ?? this.#startReader(url));
+    await stop([...before.values()].filter(({ url }) => !urls.has(url)));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await stop(this.#members);
+    this.#options.tls.close();
+  }
+
+  #startReader(url: string): MemberReader {
+    const { route, side } = this.#options;
+    return new MemberReader(url, {
+      ...this.#options,
+      clusterId: () => this.#clusterId,
+      // A promotion writes at the other cluster, where a dead member must not hide the record.
+      shouldPoll: member => route().serving !== side || member === this.#healthy[0],
+    });
+  }
+
+  get #clusterId(): bigint | undefined {
+    const { route, side } = this.#options;
+    const { memory } = route();
+    const found = this.#members.flatMap(({ clusterId }) => clusterId ?? []);
+    const chosen = chooseCluster(found, memory, side);
+    // The first endpoint to respond may be the one that does not belong in the list.
+    return chosen === expectedId(memory, side) || !this.#isIdentifying ? chosen : undefined;
+  }
+
+  get #isIdentifying(): boolean {
+    if (performance.now() - this.#startedMs >= START_MS) return false;
+    return this.#members.some(member => member.isUntried && member.clusterId === undefined);
+  }
+
+  get #own(): readonly MemberReader[] {
+    const id = this.#clusterId;
+    return id === undefined ? [] : this.#members.filter(({ clusterId }) => clusterId === id);
+  }
+
+  get #healthy(): readonly MemberReader[] {
+    return this.#own.filter(member => member.isHealthy);
+  }
+
+  /** Reads are linearizable, so the one that began last is not outdated by any that had ended. */
+  get #latest(): Reading | undefined {
+    const readings = this.#healthy.flatMap(({ reading }) => reading ?? []);
+    return readings.sort((a, b) => b.startedMs - a.startedMs)[0];
+  }
+
+  #errorOf({ url, clusterId, error }: MemberReader): string | undefined {
+    if (clusterId === undefined || clusterId === this.#clusterId || this.#isIdentifying)
+      return error && `${error.code}: ${error.message}`;
+    return `CONFIG_INVALID: ${url} belongs to cluster ${clusterId.toString(16)}, and other endpoints of the ${this.#options.side} do not: list only one cluster`;
+  }
+}
+
+async function stop(members: readonly MemberReader[]): Promise<void> {
+  await Promise.all(members.map(member => member[Symbol.asyncDispose]()));
+}

@@ -1,0 +1,189 @@
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { backoffMs } from '../../base/util/backoff.ts';
+import { startRepeating } from '../../base/util/pause.ts';
+import { askEndpoint } from '../../clusters/ask-endpoint.ts';
+import { connectToMember } from '../../clusters/member-client.ts';
+import type { ClusterView, PairSide } from '../../clusters/primary/decide.ts';
+import { readClusterView } from '../../clusters/primary/read.ts';
+import { primaryPrefix } from '../../clusters/primary/record.ts';
+import { LOGIN_RETRY_MS, type TokenOptions } from '../../etcd/client/auth-token.ts';
+import { clusterMismatch } from '../../etcd/client/cluster-identity.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { keysUnder } from '../../etcd/client/prefix.ts';
+
+/** The pause between two polls of the records, which a member answers from its own data. */
+const POLL_MS = 150;
+/** The time between two full reads, which involve the leader, and so prove the member's health. */
+const READ_MS = 2_000;
+/** A promotion ends shortly after its record is written, so each poll is then a full read. */
+const AFTER_CHANGE_MS = 10_000;
+const RECONNECT_MS = 500;
+const DEADLINE_MS = 3_000;
+const LOGIN_BACKOFF = { firstMs: 1_000, maxMs: LOGIN_RETRY_MS };
+const MAX_RECORDS = 1_000;
+const REFUSED_LOGIN = /_(UNAUTHORISED|PERMISSION)$|^CONFIG_FILE$/;
+
+export interface Reading {
+  readonly view: ClusterView;
+  readonly startedMs: number;
+  readonly memberId: bigint;
+  /** The client URLs of each voting member. */
+  readonly advertised: readonly (readonly string[])[];
+}
+
+export interface MemberReaderOptions {
+  readonly side: PairSide;
+  readonly tls: TlsSource;
+  readonly checkpointPrefix: string;
+  readonly login: () => TokenOptions;
+  /** Throws if the URL must not be used. */
+  readonly checkUrl: (url: string) => Promise<void>;
+  /** The only cluster that may receive the login. */
+  readonly clusterId: () => bigint | undefined;
+  readonly shouldPoll: (member: MemberReader) => boolean;
+  readonly onChange: () => void;
+}
+
+/** Reads one endpoint in a loop of its own, so that it delays no other. */
+export class MemberReader implements AsyncDisposable {
+  readonly url: string;
+  /** undefined while the endpoint does not respond. */
+  clusterId: bigint | undefined;
+  /** The last successful one. */
+  reading: Reading | undefined;
+  /** Why the last attempt failed. */
+  error: SyncerError | undefined;
+  isHealthy = false;
+  /** When `isHealthy` last changed. */
+  sinceMs = performance.now();
+  readonly #options: MemberReaderOptions;
+  readonly #loop: AsyncDisposable;
+  #client: EtcdClient | undefined;
+  #records: string | undefined;
+  #changedMs = Number.NEGATIVE_INFINITY;
+  #retryMs = 0;
+  #refusals = { count: 0, untilMs: 0 };
+
+  constructor(url: string, options: MemberReaderOptions) {
+    this.url = url;
+    this.#options = options;
+    this.#loop = startRepeating(
+      signal => this.#step(signal).catch(error => this.#fail(toSyncerError(error))),
+      POLL_MS,
+    );
+  }
+
+  get isUntried(): boolean {
+    return this.reading === undefined && this.error === undefined;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const stopped = this.#loop[Symbol.asyncDispose]();
+    this.#disconnect();
+    await stopped;
+  }
+
+  async #step(signal: AbortSignal): Promise<void> {
+    if (performance.now() < this.#retryMs) return;
+    this.#client ??= await this.#connect(signal);
+    const client = this.#client;
+    if (client === undefined) return;
+    signal.throwIfAborted();
+    if (this.#options.shouldPoll(this)) await this.#pollRecords(client);
+    if (this.#isReadDue) await this.#read(client);
+  }
+
+  /** Returns undefined unless the endpoint may be given the login. */
+  async #connect(signal: AbortSignal): Promise<EtcdClient | undefined> {
+    const { side, tls, checkUrl, login } = this.#options;
+    await checkUrl(this.url);
+    const isRefused = performance.now() < this.#refusals.untilMs;
+    const answer = await askEndpoint(this.url, { side, tls, signal, requiresLeader: isRefused });
+    this.clusterId = answer.clusterId;
+    if (this.reading?.view.clusterId !== this.clusterId) this.reading = undefined;
+    if (!isRefused && this.clusterId === this.#options.clusterId()) {
+      const calls = { side, usesHttp2: true, waitsForLeader: true, deadlineMs: DEADLINE_MS };
+      return connectToMember(this.url, tls, { ...login(), ...calls });
+    }
+    // The gateway's own login is no reason to keep clients from a member that has a leader.
+    this.#setHealthy(isRefused && this.reading !== undefined);
+    this.#retryMs = performance.now() + RECONNECT_MS;
+    return undefined;
+  }
+
+  async #pollRecords(client: EtcdClient): Promise<void> {
+    const { header, kvs } = await client.range({
+      ...keysUnder(primaryPrefix(this.#options.checkpointPrefix)),
+      serializable: true,
+      keys_only: true,
+      limit: MAX_RECORDS,
+    });
+    this.#requireCluster(toId(header?.cluster_id));
+    const records = kvs.map(row => row.mod_revision).join();
+    if (records !== (this.#records ?? records)) this.#changedMs = performance.now();
+    this.#records = records;
+  }
+
+  get #isReadDue(): boolean {
+    if (this.reading === undefined || this.error !== undefined) return true;
+    const { view, startedMs } = this.reading;
+    const nowMs = performance.now();
+    if (startedMs < this.#changedMs || nowMs - startedMs >= READ_MS) return true;
+    const hasChanged = nowMs - this.#changedMs < AFTER_CHANGE_MS;
+    return view.follows.some(({ state }) => hasChanged || state === 'promoting');
+  }
+
+  async #read(client: EtcdClient): Promise<void> {
+    const startedMs = performance.now();
+    const { header, members } = await client.memberList();
+    if (members.some(({ ID }) => toId(ID) === 0n)) {
+      const text = `${this.url} is a proxy, which hides whether its cluster is a standby: list the members instead`;
+      throw new SyncerError('CONFIG_INVALID', text);
+    }
+    const view = await readClusterView(client, this.#options.checkpointPrefix, members);
+    this.#requireCluster(view.clusterId);
+    const advertised = members.filter(each => !each.isLearner).map(each => each.clientURLs ?? []);
+    this.reading = { view, startedMs, memberId: toId(header?.member_id), advertised };
+    this.error = undefined;
+    this.#refusals = { count: 0, untilMs: 0 };
+    this.#setHealthy(true);
+  }
+
+  #requireCluster(found: bigint): void {
+    if (found !== this.clusterId)
+      throw clusterMismatch(this.url, found, this.clusterId ?? 0n, this.#options.side);
+  }
+
+  #fail(error: SyncerError): void {
+    const nowMs = performance.now();
+    this.error = error;
+    const isRefused = REFUSED_LOGIN.test(error.code);
+    const isElecting = ['no leader', 'leader changed'].some(text => isEtcdError(error, text));
+    if (isRefused) {
+      const count = this.#refusals.count + 1;
+      this.#refusals = { count, untilMs: nowMs + backoffMs(count, LOGIN_BACKOFF) };
+      this.#disconnect();
+    } else if (!isElecting) {
+      // This drops the token too. A restored member would wait forever for the raft index in it.
+      this.#disconnect();
+      this.clusterId = undefined;
+      // A proxy would otherwise get a login for each attempt.
+      this.#retryMs = nowMs + (error.code === 'CONFIG_INVALID' ? LOGIN_RETRY_MS : RECONNECT_MS);
+    }
+    this.#setHealthy(isRefused && this.isHealthy);
+  }
+
+  #setHealthy(isHealthy: boolean): void {
+    if (isHealthy !== this.isHealthy) this.sinceMs = performance.now();
+    this.isHealthy = isHealthy;
+    this.#options.onChange();
+  }
+
+  #disconnect(): void {
+    this.#client?.close();
+    this.#client = undefined;
+  }
+}

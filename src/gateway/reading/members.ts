@@ -1,0 +1,60 @@
+import { ReturnDamper } from '../../base/net/paths.ts';
+import { LOOPBACK } from '../../base/util/loopback.ts';
+import { isWildcard } from '../../config/values.ts';
+
+/* Decides at which URLs a cluster's members are reached. Pure. */
+
+/** Bounds what a member list can make the gateway dial. */
+const MAX_DISCOVERED = 32;
+/** Paths that begin to work this close together show that the member was down, and not a path. */
+const TOGETHER_MS = 1_000;
+
+/**
+ * Returns the advertised URLs of the members that `configured` lacks, so that the gateway outlives
+ * their replacement. There are none unless an advertised URL is among those in use: behind NAT or
+ * a load balancer, they may lead anywhere.
+ */
+export function discoverUrls(
+  advertised: readonly (readonly string[])[],
+  configured: readonly string[],
+  inUse: readonly string[],
+): readonly string[] {
+  const model = advertised.flat().find(url => inUse.includes(url));
+  if (model === undefined) return [];
+  return advertised
+    .filter(urls => !urls.some(url => configured.includes(url)))
+    .flat()
+    .filter(url => URL.canParse(url) && !isWildcard(url) && isAlike(new URL(url), new URL(model)))
+    .slice(0, MAX_DISCOVERED);
+}
+
+function isAlike(one: URL, other: URL): boolean {
+  return (
+    one.protocol === other.protocol && LOOPBACK.test(one.hostname) === LOOPBACK.test(other.hostname)
+  );
+}
+
+export interface HealthyPath {
+  readonly url: string;
+  readonly memberId: bigint;
+  readonly sinceMs: number;
+}
+
+/** Uses one URL for each member: the first that works, and an earlier one again once that is stable. */
+export class PathChoice {
+  readonly #members = new Map<bigint, { url: string; readonly damper: ReturnDamper }>();
+
+  /** @param paths in order of preference */
+  choose(paths: readonly HealthyPath[], nowMs: number): readonly string[] {
+    const best = paths.filter(path => path === paths.find(each => each.memberId === path.memberId));
+    return best.map(({ url, memberId, sinceMs }) => {
+      const used = this.#members.get(memberId) ?? { url, damper: new ReturnDamper() };
+      this.#members.set(memberId, used);
+      const current = paths.find(path => path.url === used.url && path.memberId === memberId);
+      if (current === undefined) used.damper.left(nowMs);
+      const isDamped = current !== undefined && sinceMs - current.sinceMs > TOGETHER_MS;
+      if (!isDamped || used.damper.tryReturn(sinceMs, nowMs)) used.url = url;
+      return used.url;
+    });
+  }
+}

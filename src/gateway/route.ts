@@ -1,0 +1,119 @@
+import {
+  decidePrimary,
+  type Following,
+  otherSide,
+  PAIR_SIDES,
+  type PairSide,
+  type PairView,
+  standbyState,
+  unseen,
+} from '../clusters/primary/decide.ts';
+import { confirmationCommand, describeClosed } from '../clusters/primary/record.ts';
+import { expectedId, identify, type Readings } from './identify.ts';
+import { type BySide, bySide, type Memory } from './memory.ts';
+
+/* Decides where clients go. Pure. */
+
+export interface Route {
+  /** The argument for the next decision. */
+  readonly memory: Memory;
+  /** The cluster that gets new connections. Without one, they wait. */
+  readonly serving: PairSide | undefined;
+  /** What happens to the connections that each cluster has already. */
+  readonly connections: BySide<'keep' | 'drain' | 'close'>;
+  /** If no cluster is served, the first one says why. */
+  readonly problems: readonly string[];
+}
+
+const STANDBY_STATES = {
+  following: 'is a standby',
+  rehearsing: 'is in a rehearsal',
+  promoting: 'has an unfinished promotion',
+} as const;
+
+/** @param hasSource false for ZooKeeper, which has no record, and cannot serve etcd's clients */
+export function decideRoute(before: Memory, readings: Readings, hasSource = true): Route {
+  const known = identify(before, readings);
+  const own = bySide(side =>
+    readings[side]?.clusterId === known.ids[side] ? readings[side] : undefined,
+  );
+  const pair = bySide(side => own[side] ?? unseen(known.ids[side]));
+  const isComplete = own.destination !== undefined && (own.source !== undefined || !hasSource);
+  const memory = learn(known, pair, isComplete);
+  const { claim, conflict } = memory;
+  const primary = claim?.primary ?? 'source';
+  const state = standbyStateOf(pair, primary) ?? (memory.isRehearsing ? 'rehearsing' : undefined);
+  const isClosed = claim?.record.isOpen === false;
+  const isDecided = conflict === undefined || claim !== undefined || memory.hasServed === true;
+  const isServed = isDecided && !isClosed && state === undefined && own[primary] !== undefined;
+
+  const problems = [
+    isClosed && describeClosed(claim.record),
+    state && `the ${primary} ${STANDBY_STATES[state]}, and no other primary is known`,
+    readings[primary] === undefined &&
+      (hasSource || primary === 'destination'
+        ? `the ${primary} is the primary, but none of its members can be read`
+        : 'the source is ZooKeeper, and the destination has not been promoted'),
+    ...[primary, otherSide(primary)].map(
+      side => own[side] === undefined && describeStranger(memory, readings, side),
+    ),
+    conflict &&
+      `${conflict.text}, so no client is moved: name the primary with \`etcd-syncer promote --confirm-primary=CLUSTER_ID\``,
+  ];
+  return {
+    memory: {
+      ...memory,
+      hasServed: claim === undefined && (isServed || memory.hasServed === true),
+      isRehearsing: state === 'rehearsing',
+    },
+    serving: isServed ? primary : undefined,
+    connections: bySide(side => {
+      if (side !== primary) return claim?.record.cause === 'switchover' ? 'drain' : 'close';
+      if (isClosed || state === 'rehearsing') return 'close';
+      // A switchover's old primary becomes a standby a moment before the new record can be read.
+      return state === undefined ? 'keep' : 'drain';
+    }),
+    problems: problems.filter(problem => typeof problem === 'string'),
+  };
+}
+
+/** Adds the winning record or a conflict to the memory. */
+function learn(memory: Memory, pair: PairView, isComplete: boolean): Memory {
+  const { primary, record, conflict: text } = decidePrimary(pair, memory.claim);
+  if (text !== undefined) {
+    const epoch = Math.max(highestEpoch(pair), memory.conflict?.epoch ?? 0);
+    return { ...memory, conflict: { text, epoch } };
+  }
+  const epoch = record?.epoch ?? 0;
+  if (memory.conflict && !isComplete && epoch <= memory.conflict.epoch) return memory;
+  if (primary && record && epoch > (memory.claim?.record.epoch ?? 0))
+    return { ids: memory.ids, claim: { primary, record } };
+  return { ...memory, conflict: undefined };
+}
+
+function highestEpoch(pair: PairView): number {
+  return Math.max(0, ...PAIR_SIDES.flatMap(side => pair[side].records.map(({ epoch }) => epoch)));
+}
+
+/**
+ * A primary gets virtual members when a switchover begins. If it does not tell who leads it, the
+ * proof of its role is that the other cluster still follows it.
+ */
+function standbyStateOf(pair: PairView, side: PairSide): Following['state'] | undefined {
+  const isFollowed = standbyState(pair, otherSide(side)) === 'following';
+  const follows = pair[side].follows.filter(
+    ({ isAssumed, state }) => !(isFollowed && isAssumed && state === 'following'),
+  );
+  // Both lists of endpoints may lead to the same standby.
+  if (pair.source.clusterId === pair.destination.clusterId) return follows[0]?.state;
+  return standbyState({ ...pair, [side]: { ...pair[side], follows } }, side);
+}
+
+function describeStranger(memory: Memory, readings: Readings, side: PairSide): string | undefined {
+  const found = readings[side]?.clusterId;
+  if (found === undefined) return undefined;
+  const text = `the ${side}'s endpoints lead to cluster ${found.toString(16)}, but this gateway's data directory knows cluster ${expectedId(memory, side)?.toString(16)} there`;
+  const other = readings[otherSide(side)]?.clusterId ?? expectedId(memory, otherSide(side));
+  if (side !== (memory.claim?.primary ?? 'source') || found === other) return text;
+  return `${text}: if it is the restored primary, run ${confirmationCommand({ primary: found, standby: other ?? 0n })}, and otherwise correct the endpoints or --data-dir`;
+}

@@ -1,0 +1,135 @@
+import { join } from 'node:path';
+import * as z from 'zod';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { decodeJson, HEX_ID, NATURAL } from '../base/util/stored-json.ts';
+import { otherSide, PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
+import { decodePrimaryRecord, encodePrimaryRecord } from '../clusters/primary/record.ts';
+import { AtomicFile, TEXT_FORMAT } from '../storage/data-dir/atomic-file.ts';
+import { type BySide, bySide, type Memory, NO_MEMORY } from './memory.ts';
+
+const FORMAT = 1;
+const RETRY_MS = 1_000;
+
+const CLUSTER = z.object({
+  id: HEX_ID.optional(),
+  endpoints: z.array(z.string()),
+  discovered: z.array(z.url()),
+});
+const RECORD = z
+  .looseObject({})
+  .transform(json => decodePrimaryRecord(Buffer.from(JSON.stringify(json))))
+  .nonoptional();
+const STORED = z.object({
+  format: z.literal(FORMAT),
+  source: CLUSTER,
+  destination: CLUSTER,
+  claim: z.object({ primary: z.enum(PAIR_SIDES), record: RECORD }).optional(),
+  served: z.boolean().optional(),
+  rehearsing: z.boolean().optional(),
+  conflict: z.object({ text: z.string(), epoch: NATURAL }).optional(),
+});
+const NEWER = z.object({ format: z.int().gt(FORMAT) });
+
+export interface GatewayState {
+  readonly memory: Memory;
+  /** The client URLs of members that the configured endpoints lack. */
+  readonly discovered: BySide<readonly string[]>;
+}
+
+const EMPTY: GatewayState = { memory: NO_MEMORY, discovered: bySide(() => []) };
+
+/** Keeps the gateway's state across a restart. */
+export class StateFile {
+  readonly #file: AtomicFile<string>;
+  readonly #endpoints: BySide<readonly string[]>;
+  #written: string | undefined;
+  #isWriting = false;
+  #failure: { readonly reason: string; readonly retryMs: number } | undefined;
+
+  constructor(folder: string, endpoints: BySide<readonly string[]>) {
+    this.#file = new AtomicFile(join(folder, 'state.json'), TEXT_FORMAT);
+    this.#endpoints = endpoints;
+  }
+
+  get problem(): string | undefined {
+    return this.#failure && `a restart could forget the primary: ${this.#failure.reason}`;
+  }
+
+  /** Throws DATA_DIR if the file is unreadable, or is from a newer release. */
+  async load(): Promise<GatewayState> {
+    const text = await this.#file.read();
+    if (text === undefined) return EMPTY;
+    const stored = decodeJson(STORED, Buffer.from(text));
+    if (stored !== undefined) return this.#restore(stored);
+    if (decodeJson(NEWER, Buffer.from(text)) !== undefined)
+      throw new SyncerError('DATA_DIR', `${this.#file.path} is from a newer release`);
+    // It may have held any epoch up to the present time.
+    const reason = `${this.#file.path} was damaged, and the clusters have not both been read since`;
+    return { ...EMPTY, memory: { ...NO_MEMORY, conflict: { text: reason, epoch: Date.now() } } };
+  }
+
+  /**
+   * Starts a write if one is needed and none is in flight, so call it regularly. A failure shows in
+   * `problem`, and is retried.
+   */
+  save(state: GatewayState): Promise<void> | undefined {
+    if (this.#isWriting || performance.now() < (this.#failure?.retryMs ?? 0)) return undefined;
+    const text = this.#print(state);
+    return text === this.#written ? undefined : this.#write(text);
+  }
+
+  async #write(text: string): Promise<void> {
+    this.#isWriting = true;
+    this.#written = undefined;
+    try {
+      await this.#file.write(text);
+      this.#written = text;
+      this.#failure = undefined;
+    } catch (error) {
+      this.#failure = { reason: errorText(error), retryMs: performance.now() + RETRY_MS };
+    } finally {
+      this.#isWriting = false;
+    }
+  }
+
+  /** The operator may have swapped the two lists of endpoints after a failback. */
+  #restore(stored: z.output<typeof STORED>): GatewayState {
+    const overlaps = (now: PairSide, then: PairSide): boolean =>
+      this.#endpoints[now].some(url => stored[then].endpoints.includes(url));
+    const isSwapped = PAIR_SIDES.every(
+      side => overlaps(side, otherSide(side)) && !overlaps(side, side),
+    );
+    const map = (side: PairSide): PairSide => (isSwapped ? otherSide(side) : side);
+    const { claim, served, rehearsing, conflict } = stored;
+    return {
+      memory: {
+        ids: bySide(side => stored[map(side)].id),
+        claim: claim && { ...claim, primary: map(claim.primary) },
+        hasServed: served && !isSwapped,
+        isRehearsing: rehearsing && (claim !== undefined || !isSwapped),
+        conflict,
+      },
+      discovered: bySide(side => (overlaps(side, map(side)) ? stored[map(side)].discovered : [])),
+    };
+  }
+
+  #print({ memory, discovered }: GatewayState): string {
+    const { ids, claim, hasServed, isRehearsing, conflict } = memory;
+    const stored = {
+      format: FORMAT,
+      ...bySide(side => ({
+        id: ids[side]?.toString(16),
+        endpoints: this.#endpoints[side],
+        discovered: discovered[side],
+      })),
+      claim: claim && {
+        primary: claim.primary,
+        record: JSON.parse(Buffer.from(encodePrimaryRecord(claim.record)).toString()),
+      },
+      served: hasServed,
+      rehearsing: isRehearsing,
+      conflict,
+    };
+    return `${JSON.stringify(stored, null, 2)}\n`;
+  }
+}

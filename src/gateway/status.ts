@@ -1,0 +1,134 @@
+import { PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
+import { describePrimary, type PrimaryStatus } from '../server/status/fields/primary-status.ts';
+import {
+  formatRows,
+  paint,
+  type Row,
+  type Terminal,
+  wrap,
+} from '../server/status/text/text-layout.ts';
+import type { ForwarderStats } from './forwarding/forwarder.ts';
+import { type BySide, bySide, type Memory } from './memory.ts';
+import type { Route } from './route.ts';
+
+/* A gateway's /status, and its text. Pure. */
+
+export interface MemberStatus {
+  readonly url: string;
+  readonly healthy: boolean;
+  /** False also for a healthy member's spare path. */
+  readonly in_use: boolean;
+  /** True if the URL comes from the member list. */
+  readonly discovered: boolean;
+  readonly error?: string | undefined;
+}
+
+export interface GatewayStatus {
+  readonly verdict: { readonly state: 'good' | 'warning' | 'bad'; readonly text: string };
+  readonly gateway: {
+    readonly listen_addr: string;
+    readonly serving?: PairSide | undefined;
+    readonly problems: readonly string[];
+    readonly connections: Pick<
+      ForwarderStats,
+      'open' | 'waiting' | 'limit' | 'rejected' | 'expired'
+    >;
+    readonly clusters: BySide<{
+      readonly cluster_id?: string | undefined;
+      readonly members: readonly MemberStatus[];
+    }>;
+  };
+  readonly primary_record?: PrimaryStatus | undefined;
+}
+
+interface Facts {
+  readonly listenAddr: string;
+  readonly route: Route;
+  readonly members: BySide<readonly MemberStatus[]>;
+  readonly stats: ForwarderStats;
+  /** Those that the other facts do not show. */
+  readonly problems: readonly (string | undefined)[];
+}
+
+export function buildStatus(facts: Facts): GatewayStatus {
+  const { route, members } = facts;
+  const { serving, memory } = route;
+  const { open, waiting, limit, rejected, expired } = facts.stats;
+  const clusters = bySide(side => ({
+    cluster_id: memory.ids[side]?.toString(16),
+    members: members[side],
+  }));
+  const problems = [
+    ...route.problems,
+    ...PAIR_SIDES.map(side => describeUnread(side, members[side], serving)),
+    open >= limit ? `all ${limit} connections are in use: raise --max-connections` : undefined,
+    ...facts.problems,
+  ].filter(problem => problem !== undefined);
+  const verdict: GatewayStatus['verdict'] =
+    serving === undefined
+      ? { state: 'bad', text: `The gateway is not forwarding: ${problems[0]}.` }
+      : {
+          state: problems.length > 0 ? 'warning' : 'good',
+          text: `The gateway forwards to the ${serving}, cluster ${clusters[serving].cluster_id}.`,
+        };
+  const connections = { open, waiting, limit, rejected, expired };
+  return {
+    verdict,
+    gateway: { listen_addr: facts.listenAddr, serving, problems, connections, clusters },
+    primary_record: recordOf(memory),
+  };
+}
+
+function describeUnread(
+  side: PairSide,
+  members: readonly MemberStatus[],
+  serving: PairSide | undefined,
+): string | undefined {
+  const isUnread = members.length > 0 && !members.some(each => each.healthy && !each.error);
+  if (isUnread && serving !== undefined)
+    return `the ${side} cannot be read, so a change of the primary may go unnoticed`;
+  const failed = members.filter(each => each.error && !each.discovered).map(({ url }) => url);
+  return failed.length > 0 ? `the ${side} cannot be read at ${failed.join(', ')}` : undefined;
+}
+
+function recordOf({ claim, conflict }: Memory): PrimaryStatus | undefined {
+  if (conflict !== undefined) return { open: false, conflict: conflict.text };
+  if (claim === undefined) return undefined;
+  const { primary, epoch, cause, isOpen } = claim.record;
+  return { cluster_id: primary.toString(16), epoch, cause, open: isOpen };
+}
+
+export function formatGatewayStatus(status: GatewayStatus, terminal: Terminal): string {
+  const { verdict, gateway, primary_record: record } = status;
+  const { open, limit, waiting, rejected, expired } = gateway.connections;
+  const clusterRows = (side: PairSide): Row[] => {
+    const { cluster_id: id, members } = gateway.clusters[side];
+    if (members.length === 0) return [];
+    return [
+      [side, id === undefined ? 'not identified yet' : `cluster ${id}`],
+      ...members.map((member): Row => ['', describeMember(member)]),
+    ];
+  };
+  const rows: Row[] = [
+    ...gateway.problems.slice(gateway.serving ? 0 : 1).map((text): Row => ['warning', text]),
+    ['listening', gateway.listen_addr],
+    [
+      'connections',
+      `${open} of ${limit} open, ${waiting} waiting; so far ${rejected} rejected, ${expired} timed out`,
+    ],
+    ['record', record === undefined ? 'none' : describePrimary(record)],
+    ...PAIR_SIDES.flatMap(clusterRows),
+  ];
+  const headline = wrap(verdict.text, 0, terminal).join('\n');
+  return [paint(headline, verdict.state, terminal), '', ...formatRows(rows, terminal)].join('\n');
+}
+
+export function formatGatewayLine({ verdict, gateway }: GatewayStatus): string {
+  return `${verdict.state}  connections=${gateway.connections.open}  ${verdict.text}`;
+}
+
+function describeMember({ url, healthy, in_use, discovered, error }: MemberStatus): string {
+  if (error !== undefined) return error.includes(url) ? error : `${url}: ${error}`;
+  if (!healthy) return `${url} has not been read yet`;
+  return `${url} is healthy${in_use ? '' : ', a spare path'}${discovered ? ' (discovered)' : ''}`;
+}

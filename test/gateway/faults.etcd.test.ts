@@ -1,0 +1,204 @@
+// @module-tag nightly
+
+import { execFile } from 'node:child_process';
+import { rmSync, writeFileSync } from 'node:fs';
+import { promisify } from 'node:util';
+import { expect, test } from 'vitest';
+import { Authority, CertificateFolder } from '../kit/certs.ts';
+import { EtcdCluster } from '../kit/cluster.ts';
+import { FaultLink } from '../kit/fault-link.ts';
+import { GatewayProcess } from '../kit/gateway.ts';
+import { GrpcProxy } from '../kit/grpc-proxy.ts';
+import { freePort } from '../kit/ports.ts';
+import { outputOf, Program } from '../kit/program.ts';
+import { until } from '../kit/until.ts';
+import { headerOf } from '../replica/kit/ordinary-pair.ts';
+import { programs, REHEARSE, run, startPair, UNDO } from '../replication/rehearsal-kit.ts';
+import { AS_READER, between, holdConnection, WITH_READER } from './kit.ts';
+
+const DOWN = { endpoints: [`http://127.0.0.1:${await freePort()}`] };
+const AS_ROOT = ['--source-user=root:pw', '--dest-user=root:pw'];
+
+function untilInUse(gateway: GatewayProcess, urls: readonly string[]): Promise<void> {
+  return gateway.until(status => {
+    const inUse = status.gateway.clusters.source.members.filter(member => member.in_use);
+    return inUse.length === urls.length && inUse.every(({ url }) => urls.includes(url));
+  });
+}
+
+async function restore(cluster: EtcdCluster, token: string): Promise<void> {
+  const member = cluster.members[0]!;
+  const { name, dataDir, advertisedPeerUrl: url } = member;
+  await run(cluster, `snapshot save ${dataDir}.db`);
+  await member.stop('SIGKILL');
+  rmSync(dataDir, { recursive: true });
+  const flags = `--data-dir=${dataDir} --name=${name} --initial-cluster=${name}=${url} --initial-advertise-peer-urls=${url} --initial-cluster-token=${token}`;
+  await promisify(execFile)(
+    programs.etcdutl!,
+    `snapshot restore ${dataDir}.db ${flags}`.split(' '),
+  );
+  member.start();
+  await cluster.ready();
+}
+
+test.each(['mirror', 'replica'])(
+  'a reader of the prefix follows the life of a %s',
+  { timeout: 400_000 },
+  async mode => {
+    await using pair = await startPair([`--mode=${mode}`, '--after-promote', ...AS_ROOT]);
+    const { source, standby, syncer, command } = pair;
+    const { id } = await headerOf(standby);
+    await run(source, 'put a 1', ...WITH_READER);
+    source.ctlFlags = standby.ctlFlags = ['--user=root:pw'];
+    syncer.start();
+    await using gateway = await GatewayProcess.start([...between(source, standby), ...AS_READER]);
+    const expectSettled = async (side: 'source' | 'destination') => {
+      await syncer.caughtUp();
+      await gateway.until(
+        status => status.verdict.state === 'good' && status.gateway.serving === side,
+      );
+    };
+    await expectSettled('source');
+    const client = await holdConnection(gateway);
+    await command(REHEARSE);
+    expect(await gateway.reaches(source)).toBe(true);
+    await command(UNDO);
+    await expectSettled('source');
+    expect(client.isClosed).toBe(false);
+
+    await command(['promote']);
+    await gateway.untilServing('destination');
+    await command([...UNDO, `--cluster-id=${id}`]);
+    await expectSettled('source');
+
+    await source.members[0]?.stop('SIGKILL');
+    if (mode === 'replica') await gateway.untilStatusHas('no leader');
+    await command(['promote', '--accept-loss']);
+    expect(await gateway.reaches(standby)).toBe(true);
+    source.members[0]?.start();
+    await until(async () => !!(await command(['failback', '--dry-run'])), 'a dry run that passes');
+    await command(['failback', '--yes']);
+    await expectSettled('destination');
+    if (mode === 'mirror') return;
+
+    const moved = await holdConnection(gateway);
+    await until(
+      async () => !!(await command(['switchover', '--dry-run'])),
+      'a dry run that passes',
+    );
+    await command(['switchover', '--yes']);
+    await expectSettled('source');
+    await until(() => moved.isClosed, 'the connection to be moved');
+    expect(gateway.program.stdout + gateway.program.stderr).toContain('"closed":0,"draining":1');
+  },
+);
+
+test('clients leave a frozen member, and discovered members outlive the configured one', async () => {
+  await using source = await EtcdCluster.start({ programs, size: 3 });
+  const [first = '', ...others] = source.endpoints;
+  await using gateway = await GatewayProcess.start(between({ endpoints: [first] }, DOWN));
+  await untilInUse(gateway, source.endpoints);
+  const clients = await Promise.all(source.members.map(() => holdConnection(gateway)));
+  source.members[0]?.signal('SIGSTOP');
+  await until(() => clients.filter(each => each.isClosed).length === 1, 'one client to be moved');
+  await gateway.restart();
+  await untilInUse(gateway, others);
+  expect(await gateway.reaches(source)).toBe(true);
+  source.members[0]?.signal('SIGCONT');
+});
+
+test('a second path is used only while the first is silent', async () => {
+  await using source = await EtcdCluster.start({ programs });
+  await using line = await FaultLink.start(source.endpoints[0]);
+  await using gateway = await GatewayProcess.start(
+    between({ endpoints: [line.url, ...source.endpoints] }, DOWN),
+  );
+  await untilInUse(gateway, [line.url]);
+  line.set({ holds: 'both' });
+  await untilInUse(gateway, source.endpoints);
+  const client = await holdConnection(gateway);
+  line.set({});
+  await untilInUse(gateway, [line.url]);
+  await until(() => client.isClosed, 'the client to return to the line');
+});
+
+test('a restored source is served again, and a rejected login stops no client', async () => {
+  await using source = await EtcdCluster.start({ programs });
+  await using other = await EtcdCluster.start({ programs });
+  await run(source, ...WITH_READER);
+  source.ctlFlags = ['--user=root:pw'];
+  await using gateway = await GatewayProcess.start([...between(source, other), ...AS_READER]);
+  await gateway.until(({ verdict }) => verdict.state === 'good');
+  await restore(source, 'restored');
+  await gateway.untilStatusHas('--confirm-primary');
+  const [, advice = ''] = /`etcd-syncer (.*)`/.exec(await gateway.get('/readyz')) ?? [];
+  await outputOf([
+    ...advice.split(' '),
+    ...between(source, other),
+    ...AS_ROOT,
+    `--data-dir=${gateway.dataDir}`,
+  ]);
+  await gateway.untilServing('source');
+
+  // The ID stays the same this time, and the log is shorter than the index in the gateway's token.
+  await restore(source, 'restored');
+  await gateway.until(({ verdict }) => verdict.state === 'good');
+  await run(source, 'user delete reader');
+  await gateway.untilStatusHas('SOURCE_UNAUTHORISED');
+  expect(await gateway.reaches(source)).toBe(true);
+});
+
+test('the gateway is taken neither for a member, also through a proxy, nor for the service', async () => {
+  await using source = await EtcdCluster.start({ programs });
+  const port = await freePort();
+  const own = `127.0.0.1:${port}`;
+  const proxyPort = await freePort();
+  const endpoints = [own, `127.0.0.1:${proxyPort}`, ...source.endpoints];
+  await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN), port);
+  await gateway.untilServing('source');
+  await using proxy = await GrpcProxy.start({ programs, endpoints: [own] });
+  await using _link = await FaultLink.start(proxy.url, {
+    address: { host: '127.0.0.1', port: proxyPort },
+  });
+  await gateway.untilStatusHas('is a proxy');
+  await untilInUse(gateway, source.endpoints);
+  const [dataDir, httpUrl] = [`--data-dir=${gateway.dataDir}`, `--http-url=${gateway.httpUrl}`];
+  for (const flag of [dataDir, httpUrl])
+    expect(await outputOf(['status', flag])).toContain("is this gateway's --listen-addr");
+  await using switchover = new Program(['switchover', '--dry-run', dataDir, httpUrl]);
+  expect(await switchover.exited()).toBe(3);
+  expect(switchover.stderr).toContain('is a gateway, not the service');
+});
+
+test("the service's file needs only the clients' certificates, which are reloaded", async () => {
+  using files = new CertificateFolder();
+  const authority = await Authority.create('ca');
+  const ca = files.write('ca.crt', authority.pem);
+  const { cert, key } = await files.issue(authority, 'member', {
+    name: 'member',
+    hosts: ['127.0.0.1'],
+  });
+  await using source = await EtcdCluster.start({
+    programs,
+    tls: { client: [`--cert-file=${cert}`, `--key-file=${key}`, `--trusted-ca-file=${ca}`] },
+    ctlFlags: [`--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`],
+  });
+  const own = await files.issue(await Authority.create('other'), 'gateway', { name: 'gateway' });
+  const options = {
+    'source-cacert': ca,
+    'source-cert': own.cert,
+    'source-key': own.key,
+    'peer-key-file': files.path('missing'),
+    'http-token-file': files.path('missing'),
+    'http-listen': new URL(source.endpoints[0]!).host,
+  };
+  writeFileSync(files.path('config.yaml'), JSON.stringify(options));
+  await using gateway = await GatewayProcess.start([
+    ...between(source, DOWN),
+    `--config=${files.path('config.yaml')}`,
+  ]);
+  await gateway.untilStatusHas('TLS_');
+  await files.issue(authority, 'gateway', { name: 'gateway' });
+  await gateway.untilServing('source');
+  expect(await gateway.reaches(source)).toBe(true);
+});

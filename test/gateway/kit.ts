@@ -1,0 +1,34 @@
+import { connect } from 'node:http2';
+import { once } from 'node:events';
+import { onTestFinished } from 'vitest';
+import type { GatewayProcess } from '../kit/gateway.ts';
+
+interface Endpoints {
+  readonly endpoints: readonly string[];
+}
+
+/** Enables auth, with a user that may read only the checkpoint prefix. */
+export const WITH_READER = [
+  'user add root:pw',
+  'user grant-role root root',
+  'user add reader:pw',
+  'role add reader',
+  'role grant-permission reader read --prefix __etcd_syncer__/',
+  'user grant-role reader reader',
+  'auth enable',
+];
+export const AS_READER = ['--source-user=reader:pw', '--dest-user=reader:pw'];
+
+export function between(source: Endpoints, destination: Endpoints): string[] {
+  return [`--source-endpoints=${source.endpoints}`, `--dest-endpoints=${destination.endpoints}`];
+}
+
+/** Opens a connection that has reached a member, and leaves it idle. */
+export async function holdConnection({ address }: GatewayProcess): Promise<{ isClosed: boolean }> {
+  const session = connect(`http://${address}`);
+  onTestFinished(() => session.destroy());
+  const state = { isClosed: false };
+  for (const event of ['error', 'close']) session.on(event, () => (state.isClosed = true));
+  await once(session, 'remoteSettings');
+  return state;
+}
