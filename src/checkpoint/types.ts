@@ -140,6 +140,8 @@ export interface OpeningProgress {
   readonly keys?: KeySelection | undefined;
   /** If set, the destination's revision is raised above this before it is opened to clients. */
   readonly bumpTo: number | undefined;
+  /** True with --skip-compaction. */
+  readonly keepsHistory?: boolean | undefined;
   /** Seconds added to each lease's TTL, to give its owner time to switch to the destination. */
   readonly leaseGrace: number;
   /**

@@ -86,13 +86,16 @@ export class RehearsalWork {
       // No leadership gates this client, because a full standby grants no lease.
       using client = await destinationCluster(context).connect();
       const signal = AbortSignal.any([until, cancelled.signal]);
-      await discardRehearsal({
-        context,
-        client,
-        checkpoint: current.checkpoint,
-        confirmedId: request?.standbyId,
-        signal,
-      });
+      await discardRehearsal(
+        {
+          context,
+          client,
+          checkpoint: current.checkpoint,
+          confirmedId: request?.standbyId,
+          signal,
+        },
+        request,
+      );
       await this.#tracker.end();
     }
     this.#promoter.noteRehearsalEnded();

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Role, User } from '../base/model/changes.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { toBigInt } from '../etcd/client/int64.ts';
+import { isCompacted } from '../etcd/client/is-compacted.ts';
 import { readAuth } from '../etcd/client/read-auth.ts';
 import type { SavedData } from '../server/status/fields/switchover-status.ts';
 import type { SnapshotFile } from '../storage/snapshot/snapshot-file.ts';
@@ -28,7 +28,7 @@ export async function compareWithPromoted(
     users: countDifferent(auth.users, users, (user: User) => user.roles),
     roles: countDifferent(auth.roles, roles, permissionsOf),
     // A member that installs a snapshot cancels the watches whose next revision is compacted.
-    cancels_watches: await isCompacted(promoted, revision + 1),
+    cancels_watches: await isCompacted(promoted, ANY_KEY, revision + 1),
   };
 }
 
@@ -48,15 +48,4 @@ function permissionsOf({ name, permissions }: Role): readonly string[] {
   // For this role, etcd reports a permission that it does not store.
   if (name === 'root') return [];
   return permissions.map(each => JSON.stringify([each.permType, each.key, each.rangeEnd])).sort();
-}
-
-async function isCompacted(client: EtcdClient, revision: number): Promise<boolean> {
-  try {
-    await client.range({ key: ANY_KEY, revision, count_only: true });
-    return false;
-  } catch (error) {
-    if (isEtcdError(error, 'required revision has been compacted')) return true;
-    if (isEtcdError(error, 'required revision is a future revision')) return false;
-    throw error;
-  }
 }

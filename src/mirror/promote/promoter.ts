@@ -275,7 +275,9 @@ export class Promoter {
         const isSourceCompacted = storage.state.confirmedReader.compactRevision > 0;
         const warnings = await Promise.all([
           checkDestinationCompaction(this.#context, isSourceCompacted, signal),
-          request.rehearsal && request.dryRun ? rehearsalWarnings(this.#context, destination) : [],
+          request.rehearsal && request.dryRun
+            ? rehearsalWarnings(this.#context, destination, request.skipCompaction)
+            : [],
         ]);
         return warnings.flat();
       },

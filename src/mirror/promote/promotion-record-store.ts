@@ -15,6 +15,7 @@ export function newRecord(facts: PromotionFacts, request: PromotionRequest): Ope
     isComplete: false,
     highestRevision: highestRevision(facts),
     bumpTo: shouldRaiseRevision(facts, request) ? revisionTarget(facts, request) : undefined,
+    keepsHistory: request.skipCompaction || undefined,
     openMs: undefined,
     leaseGrace: request.leaseGrace,
     leaseLimit: Math.ceil(request.leaseLimit),

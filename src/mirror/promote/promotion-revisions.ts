@@ -4,8 +4,8 @@ import { type ByteString, fromByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
+import { isCompacted } from '../../etcd/client/is-compacted.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import type { PromotionRequest, RevisionWork, WriteRates } from '../../server/promotion/types.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
@@ -31,6 +31,8 @@ interface PromotionRevisionsOptions {
   readonly config: DestinationConfig;
   readonly checkpointKey: ByteString;
   readonly mayCompact: boolean;
+  /** See `BumpOptions`. */
+  readonly isNearQuota?: (() => Promise<boolean>) | undefined;
   readonly onProgress: OnProgress;
   /** Retries a request while the destination is down. */
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
@@ -70,7 +72,8 @@ export class PromotionRevisions {
   async estimate(target: number, limitSeconds: number): Promise<RevisionWork> {
     const { createRevision, revision } = await this.#readCheckpoint();
     const revisions = Math.max(0, target + 1 - revision);
-    const hasOldRevisions = revisions === 0 && (await this.#hasRevision(target + 1));
+    const hasOldRevisions =
+      revisions === 0 && !this.#bump.keepsHistory && (await this.#hasRevision(target + 1));
     // No key is stale if etcd-syncer created its checkpoint key above the target. Every key that it
     // wrote has a later revision, and those that it did not write were already equal to the
     // source's.
@@ -123,8 +126,9 @@ export class PromotionRevisions {
       target,
       this.#keyOptions(),
       done => onProgress(done, total),
-      () => this.#bump.compact(),
+      () => this.#bump.makeRoom(),
     );
+    if (!this.#bump.keepsHistory) await this.#bump.compact();
   }
 
   #keyOptions(): StaleKeysOptions {
@@ -146,20 +150,9 @@ export class PromotionRevisions {
   /** Returns true if a client can still read at this revision, or watch from it. */
   async #hasRevision(revision: number): Promise<boolean> {
     const { client, checkpointKey, retry } = this.#options;
-    const request = {
-      key: fromByteString(checkpointKey),
-      revision,
-      count_only: true,
-    };
-    return await retry('check whether an old revision is compacted', async () => {
-      try {
-        await client.range(request);
-        return true;
-      } catch (error) {
-        if (isEtcdError(error, 'has been compacted')) return false;
-        throw error;
-      }
-    });
+    const read = (): Promise<boolean> =>
+      isCompacted(client, fromByteString(checkpointKey), revision);
+    return !(await retry('check whether an old revision is compacted', read));
   }
 
   /** Counts all keys under the destination prefixes, including those of other writers. */

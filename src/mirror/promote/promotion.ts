@@ -4,7 +4,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
 import type { Checkpoint, OpenedCheckpoint } from '../../checkpoint/types.ts';
-import type { RunContext } from '../../config/context.ts';
+import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -24,6 +24,7 @@ import type { RetireResult } from '../source/stream.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { announcePrimary } from './announce-primary.ts';
 import { retryHeldAuth } from './held-auth.ts';
+import { isNearQuota, refuseForKubernetes, warnIfCompacted } from './kept-history.ts';
 import { checkLeftovers } from './leftover-check.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
@@ -56,7 +57,7 @@ const DRY_RUN_DRAIN_MS = 10_000;
  */
 const WITNESS_RESERVE_SECONDS = 3_600;
 
-type PromotionContext = Pick<RunContext, 'config' | 'logger' | 'errors'>;
+type PromotionContext = Context & Pick<RunContext, 'errors'>;
 
 export interface PromotionOptions {
   readonly request: PromotionRequest;
@@ -119,6 +120,7 @@ export class MirrorPromotion {
   #sideChecks: Promise<void> | undefined;
   #leftoverWarnings: PromotionStatus['warnings'] = [];
   #sideWarnings: readonly PromotionIssue[] = [];
+  #historyWarnings: readonly string[] = [];
   #recordWarnings: readonly PromotionIssue[] = [];
   #error: SyncerError | undefined;
 
@@ -187,6 +189,7 @@ export class MirrorPromotion {
         ...verdict.warnings,
         ...this.#leftoverWarnings,
         ...this.#sideWarnings,
+        ...this.#historyWarnings.map(text => ({ text })),
         ...this.#recordWarnings,
       ],
       ...positionsOf(facts),
@@ -253,9 +256,15 @@ export class MirrorPromotion {
     this.#sideChecks = this.#options.findWarnings?.(replication, signal).then(texts => {
       this.#sideWarnings = texts.map(text => ({ text }));
     });
+    const refuse = () =>
+      refuseForKubernetes(this.#context, replication.destination.client, this.request);
+    await (this.request.dryRun
+      ? refuse()
+      : this.#retry("search for Kubernetes' keys", refuse, signal));
     await this.#assess(replication, signal);
     await this.#checkLeftovers(replication, signal);
     if (this.request.dryRun) {
+      await this.#checkHistory(replication, signal);
       await this.#sideChecks;
       await this.#readiness.readLockKeys(replication);
       this.#enter('done');
@@ -274,6 +283,7 @@ export class MirrorPromotion {
     signal: AbortSignal,
   ): Promise<void> {
     this.#recorded = found;
+    this.#readiness.keepsHistory = found.opening?.keepsHistory === true;
     this.#readiness.record({
       recordedHighestRevision: found.opening?.highestRevision,
       diverged: found.diverged,
@@ -361,6 +371,18 @@ export class MirrorPromotion {
     const checkpointKey = this.#store(client).key;
     const text = await checkLeftovers({ client, checkpointKey, filter, states, signal });
     this.#leftoverWarnings = text === undefined ? [] : [{ text }];
+  }
+
+  async #checkHistory(
+    { storage, destination }: PromotionPipeline,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { source } = this.#context.config;
+    if (!(this.#readiness.keepsHistory && hasRevisions(source))) return;
+    const { compactRevision, revision } = storage.state.confirmedReader;
+    const oldest = source === 'raft' ? Math.max(1, compactRevision) : revision + 1;
+    const check = () => warnIfCompacted(this.#context, destination.client, oldest);
+    this.#historyWarnings = await this.#retry("check the standby's history", check, signal);
   }
 
   #store(client: EtcdClient): PromotionRecordStore {
@@ -490,6 +512,7 @@ export class MirrorPromotion {
     const { text, missed, lost } = await retired();
     if (!rehearsal || config.source === 'raft') this.#retireText = text;
     this.#readiness.record({ missed, lost });
+    await this.#checkHistory(replication, signal);
     await this.#readiness.readRevision(client, signal);
     this.#restoredLeases = leases.restored;
     this.#keepaliveDelays = leases.keepaliveDelays;
@@ -579,6 +602,9 @@ export class MirrorPromotion {
       config,
       checkpointKey: this.#store(client).key,
       mayCompact: this.#readiness.facts.mayCompact !== false,
+      isNearQuota: this.#readiness.keepsHistory
+        ? () => isNearQuota(this.#context, client)
+        : undefined,
       onProgress: this.#onProgress,
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       signal,

@@ -82,6 +82,8 @@ interface PromotionReadinessOptions {
 export class PromotionReadiness {
   readonly #context: PromotionReadinessContext;
   readonly #options: PromotionReadinessOptions;
+  /** --skip-compaction, as requested or, for a resumed promotion, as recorded. */
+  keepsHistory: boolean;
   #facts: PromotionFacts = INITIAL_FACTS;
   /**
    * When the source was last queried, and the index after which all entries are newer than that
@@ -96,6 +98,7 @@ export class PromotionReadiness {
   constructor(context: PromotionReadinessContext, options: PromotionReadinessOptions) {
     this.#context = context;
     this.#options = options;
+    this.keepsHistory = options.request.skipCompaction === true;
     if (options.isLate === true) this.#answeredFirstQuery = false;
   }
 
@@ -112,7 +115,11 @@ export class PromotionReadiness {
     const { request } = this.#options;
     const hasSourceReturned = this.#answeredFirstQuery === false && this.#facts.isSourceAnswering;
     const acceptLoss = request.acceptLoss && !hasSourceReturned;
-    return evaluatePromotion(this.#facts, { ...request, acceptLoss });
+    return evaluatePromotion(this.#facts, {
+      ...request,
+      acceptLoss,
+      skipCompaction: this.keepsHistory,
+    });
   }
 
   /** Throws if there are blockers, with the code of the first one. */

@@ -24,6 +24,8 @@ interface BumpOptions {
   readonly checkpointKey: ByteString;
   /** True if the destination user has permission to compact. */
   readonly mayCompact: boolean;
+  /** Set with --skip-compaction, which leaves only the compactions that the quota demands. */
+  readonly isNearQuota?: (() => Promise<boolean>) | undefined;
   /** Called with the number of revisions written so far, and the total. */
   readonly onProgress: (done: number, total: number) => void;
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
@@ -49,6 +51,10 @@ export class RevisionBump {
   constructor(options: BumpOptions) {
     this.#options = options;
     this.#scratchKey = (options.checkpointKey + utf8ToByteString('/revision')) as ByteString;
+  }
+
+  get keepsHistory(): boolean {
+    return this.#options.isNearQuota !== undefined;
   }
 
   /** The latest destination revision seen in a response. */
@@ -92,10 +98,10 @@ export class RevisionBump {
     this.#target = target;
     while (this.#revision <= target) {
       await this.#write(request, Math.min(target, this.#revision + writesPerCompaction));
-      if (this.#revision <= target) await this.#compact();
+      if (this.#revision <= target) await this.makeRoom();
     }
     await this.#deleteScratchKey();
-    await this.#compact();
+    if (!this.keepsHistory) await this.#compact();
   }
 
   async #deleteScratchKey(): Promise<void> {
@@ -104,6 +110,14 @@ export class RevisionBump {
       client.deleteRange({ key: Buffer.from(this.#scratchKey, 'latin1') }),
     );
     this.#revision = Math.max(this.#revision, toNumber(header?.revision));
+  }
+
+  /** Compacts in the middle of a long series of writes. */
+  async makeRoom(): Promise<void> {
+    const { mayCompact, isNearQuota, retry } = this.#options;
+    if (!mayCompact) return;
+    if (isNearQuota === undefined || (await retry('check the quota', isNearQuota)))
+      await this.compact();
   }
 
   /** Compacts the destination up to its current revision. */

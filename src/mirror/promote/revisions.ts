@@ -129,9 +129,10 @@ export function revisionWarnings(
 ): PromotionIssue[] {
   const { endedAt, isRaised, work } = facts;
   if (facts.hasRevisions === false) return [];
+  const uncompacted = request.skipCompaction ? [] : compactionWarnings(facts);
   if (endedAt !== undefined) {
     if (isRaised !== true) return lowRevisionWarnings(facts, RESTART_ADVICE);
-    return [...partitionWarnings(facts), ...compactionWarnings(facts)];
+    return [...partitionWarnings(facts), ...uncompacted];
   }
   if (request.bumpMargin === undefined && request.bumpLimit === 0) {
     return lowRevisionWarnings(facts, `remove --bump-limit=0, or afterwards ${RESTART_CLIENTS}`);
@@ -139,7 +140,7 @@ export function revisionWarnings(
   if (work === undefined || !isNeeded(work)) return [];
   if (!shouldRaiseRevision(facts, request))
     return lowRevisionWarnings(facts, remedy(facts, work, request));
-  const compaction = request.bumpMargin === undefined ? compactionWarnings(facts) : [];
+  const compaction = request.bumpMargin === undefined ? uncompacted : [];
   if (work.revisions + work.keys === 0 && facts.mayCompact === false) return compaction;
   const time = work.rates === undefined ? 'a moment' : `about ${Math.ceil(secondsFor(work))} s`;
   const text = `to avoid reusing source revisions, ${describeWork(work)} before clients can switch, which takes ${time}`;

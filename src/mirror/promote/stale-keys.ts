@@ -68,13 +68,13 @@ export async function* staleKeys(
  * Gives each stale key a new revision by rewriting it with the same value and lease. Idempotent.
  *
  * @param onWritten called with the number of keys rewritten so far
- * @param compact compacts the destination's history
+ * @param makeRoom called whenever the history may need compacting
  */
 export async function rewriteStaleKeys(
   highestRevision: number,
   options: StaleKeysOptions,
   onWritten: (keys: number) => void,
-  compact: () => Promise<void>,
+  makeRoom: () => Promise<void>,
 ): Promise<void> {
   const { bytesOf, signal } = options;
   let [done, uncompactedKeys, uncompactedBytes] = [0, 0, 0];
@@ -93,10 +93,9 @@ export async function rewriteStaleKeys(
       onWritten(done);
       if (!isFull) continue;
       [uncompactedKeys, uncompactedBytes] = [0, 0];
-      await compact();
+      await makeRoom();
     }
   }
-  await compact();
 }
 
 async function rewriteAll(

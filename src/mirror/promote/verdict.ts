@@ -1,6 +1,7 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatCountOf, formatEntries } from '../../base/util/units.ts';
 import { quote } from '../../etcd/wire/describe.ts';
+import { MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import type {
   PromotionFacts,
   PromotionIssue,
@@ -164,7 +165,10 @@ function startWarnings(facts: PromotionFacts): PromotionIssue[] {
   ];
 }
 
-function lossWarnings(facts: PromotionFacts, { acceptLoss }: PromotionRequest): PromotionIssue[] {
+function lossWarnings(
+  facts: PromotionFacts,
+  { acceptLoss, skipCompaction }: PromotionRequest,
+): PromotionIssue[] {
   const { isSourceAnswering, lateWrites, msSinceCaughtUp, received, committed, endedAt } = facts;
   if (!acceptLoss) return [];
   const found: PromotionIssue[] = [];
@@ -189,6 +193,8 @@ function lossWarnings(facts: PromotionFacts, { acceptLoss }: PromotionRequest): 
   if (lateWrites > 0) {
     found.push({ text: 'the source is still receiving writes: later writes will be lost' });
   }
+  if (skipCompaction && found.length > 0 && facts.hasRevisions !== false)
+    found.push({ text: MAY_KEEP_LOST_WRITES });
   // `received` is the last index received from the source, and `endedAt` the index at which
   // replication ended.
   const count = unapplied(facts);

@@ -69,8 +69,8 @@ export async function makeRoom(standby: PromotedStandby): Promise<void> {
   await disarm(client);
 }
 
-async function readQuota(
-  { context }: PromotedStandby,
+export async function readQuota(
+  { context }: Pick<PromotedStandby, 'context'>,
   { header, dbSizeQuota }: pb.StatusResponse,
 ): Promise<number | undefined> {
   if (Number(dbSizeQuota) > 0) return Number(dbSizeQuota);

@@ -25,6 +25,7 @@ const UNDO =
 export async function rehearsalWarnings(
   context: Context,
   { client, leases }: Pick<Destination, 'client' | 'leases'>,
+  skipsCompaction = false,
 ): Promise<string[]> {
   const { config } = context;
   const watches = await countWatches(context, client).then(
@@ -36,7 +37,7 @@ export async function rehearsalWarnings(
   return [
     describeReaders(watches),
     ...(list?.members.some(({ isLearner }) => isLearner) ? [CHAINED] : []),
-    ...(hasRevisions(config.source) ? [WATCHES] : []),
+    ...(hasRevisions(config.source) && !skipsCompaction ? [WATCHES] : []),
     ...describeLeases(leases.size, config.leaseTtlFloor, config),
     UNDO,
     ...(config.source === 'raft' ? [] : [rehearsalProtection(config.source)]),

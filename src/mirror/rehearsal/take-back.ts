@@ -6,6 +6,8 @@ import { encodePrimaryRecord, primaryKey } from '../../clusters/primary/record.t
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
+import type { PromotionRequest } from '../../server/promotion/types.ts';
+import { refuseForKubernetes } from '../promote/kept-history.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 import { copyToSource, recordOfUndo } from './announce-undo.ts';
 import { Cleanup } from './cleanup.ts';
@@ -35,7 +37,10 @@ export function withoutPromotion(checkpoint: Checkpoint): Checkpoint {
  * Ends a rehearsal for a real failover, which waits neither for its clients nor for a backup to
  * succeed. It waits for a standby that is down, and throws if only the operator can help.
  */
-export async function discardRehearsal(standby: PromotedStandby): Promise<void> {
+export async function discardRehearsal(
+  standby: PromotedStandby,
+  request?: PromotionRequest,
+): Promise<void> {
   const { context, signal } = standby;
   const { logger } = context;
   let saved: SaveOutcome | undefined;
@@ -43,6 +48,7 @@ export async function discardRehearsal(standby: PromotedStandby): Promise<void> 
     if ((await readEvidence(standby)) === undefined) return;
     const { blocker } = await inspectDamage(standby);
     if (blocker !== undefined) throw blocker;
+    await refuseForKubernetes(context, standby.client, request);
     saved ??= await saveForFailover(standby);
     await takeBack(standby, await cleanupOfRehearsal(standby));
     logger.warn(saved, "discarded the rehearsal's writes for a failover");

@@ -1,6 +1,9 @@
-import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
+import { hasKubernetesKeys } from '../../clusters/kubernetes.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
 import type { ModeContext } from '../../server/mode.ts';
+import { kubernetesRefusal } from '../../server/promotion/skip-compaction.ts';
 import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
@@ -8,6 +11,7 @@ import type { UndoStatus } from '../../server/status/fields/rehearsal-status.ts'
 import { OUTDATED_ACTION } from '../../server/status/verdict/outdated-verdict.ts';
 import { requireRoomForRecords } from '../../storage/data-dir/write-check.ts';
 import { formatId } from '../../transport/peer-http.ts';
+import { openStandbyClient } from '../membership/standby-client.ts';
 import { readEnding } from '../records/end-markers.ts';
 import { endingOf, type PromotionToUndo } from '../records/undo-record.ts';
 import { readPromotion } from '../rehearsal/ended-promotion.ts';
@@ -103,9 +107,10 @@ export class UndoRequests implements UndoApi {
     return planned;
   }
 
-  async #assess(waiting: WaitingPromotion, { standbyId }: PromotionRequest): Promise<void> {
+  async #assess(waiting: WaitingPromotion, request: PromotionRequest): Promise<void> {
+    await this.#refuseForKubernetes(request);
     await this.#controller.rehearsals.review();
-    const { promotion, warnings } = await this.planFailover(standbyId);
+    const { promotion, warnings } = await this.planFailover(request.standbyId);
     const restarts = await warnOfRestarts(this.#controller.store.current, promotion);
     const { received = 0, committed = 0 } = this.#controller.direction?.status().positions ?? {};
     waiting.finishDryRun({
@@ -116,9 +121,11 @@ export class UndoRequests implements UndoApi {
     });
   }
 
-  async #clearWayFor(waiting: WaitingPromotion, { standbyId }: PromotionRequest): Promise<void> {
+  async #clearWayFor(waiting: WaitingPromotion, request: PromotionRequest): Promise<void> {
+    const { standbyId } = request;
     const { operations, rehearsals } = this.#controller;
     waiting.reason = DISCARDS;
+    if (operations.undo === undefined) await this.#refuseForKubernetes(request);
     await rehearsals.review();
     await this.#begin({ isFailover: true, standbyId }, () => {
       if (waiting.isFinished) throw new SyncerError('PROMOTE_CALLED_OFF', 'it was cancelled');
@@ -127,6 +134,22 @@ export class UndoRequests implements UndoApi {
     });
     if (operations.undo?.steps.undoes === 'promotion')
       await operations.undo.abort('a failover was requested');
+  }
+
+  /** The promotion checks again, but only after the rehearsal's writes have been discarded. */
+  async #refuseForKubernetes(request: PromotionRequest): Promise<void> {
+    if (!request.skipCompaction) return;
+    const context = this.#controller.store.current;
+    try {
+      using standby = await openStandbyClient(context);
+      if (!(await hasKubernetesKeys(standby.client, keyFilterOf(context.config)))) return;
+    } catch (error) {
+      return context.logger.warn(
+        { reason: errorText(error) },
+        "could not search for Kubernetes' keys",
+      );
+    }
+    throw kubernetesRefusal(request);
   }
 
   /** @param confirm throws to keep a new undo from starting */

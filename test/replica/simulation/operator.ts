@@ -17,6 +17,8 @@ export const RECOVERY_MS = 75_000;
 export class Operator {
   /** True if `converge` takes a promotion back, instead of failing back. */
   undoesPromotions = false;
+  /** True if failovers and rehearsals use --skip-compaction. */
+  skipsCompaction = false;
   readonly #world: World;
 
   constructor(world: World) {
@@ -56,18 +58,18 @@ export class Operator {
 
   failOver(instance = this.active): Promise<boolean> {
     this.#world.invariants.promotionRequested(instance, this.#sourceOf(instance));
-    return this.#post(instance, 'promote', { accept_loss: true });
+    return this.#post(instance, 'promote', this.#failover);
   }
 
   rehearse(instance = this.active): Promise<boolean> {
     this.#world.invariants.rehearsalRequested();
-    return this.#post(instance, 'promote', { accept_loss: true, rehearsal: true });
+    return this.#post(instance, 'promote', { ...this.#failover, rehearsal: true });
   }
 
-  /** Stops the standby's watching clients first. */
+  /** Stops the standby's watching clients first, if they must stop. */
   undo(instance: Instance): Promise<boolean> {
     const standby = this.#world.otherThan(this.#sourceOf(instance));
-    standby.hasWatches = false;
+    standby.hasWatches &&= this.skipsCompaction;
     return this.#post(instance, 'promote/undo', { overwrite: standby.id.toString(16) });
   }
 
@@ -180,6 +182,10 @@ export class Operator {
       if (promotion && promotion.step !== 'refused') return `${instance.name} has a promotion`;
     }
     return undefined;
+  }
+
+  get #failover(): object {
+    return { accept_loss: true, ...(this.skipsCompaction && { skip_compaction: true }) };
   }
 
   /** The cluster that an instance takes for the source. */

@@ -68,6 +68,24 @@ export const SCENARIOS = {
     await randomSchedule(world);
   },
 
+  'skipped-compaction': async (world: World): Promise<void> => {
+    const operator = new Operator(world);
+    operator.skipsCompaction = true;
+    world.listeners.add(event => {
+      if (event.startsWith('operation: '))
+        for (const each of world.clusters) each.hasWatches = true;
+      for (const { name, state } of world.members)
+        assert(state.compacted < 0, `${name} was compacted`);
+    });
+    const operations = [
+      'failover',
+      'undone failover',
+      'rehearsal',
+      'failover during a rehearsal',
+    ] as const;
+    await randomSchedule(world, world.dice.pick(operations), operator);
+  },
+
   'lost-member': loseMemberForGood,
 
   'forgotten-removals': async (world: World): Promise<void> => {

@@ -86,13 +86,16 @@ export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>>
 };
 
 /** Runs up to three operations under faults, and requires convergence once the faults stop. */
-export async function randomSchedule(world: World, only?: Operation): Promise<void> {
+export async function randomSchedule(
+  world: World,
+  only?: Operation,
+  operator = new Operator(world),
+): Promise<void> {
   const { dice, network, invariants } = world;
   const drawn: Plan = { ...drawPlan(dice), ...(only && { operations: [only], copy: undefined }) };
   const undo =
     UNDOS.find(name => name === only) ?? (!only && dice.chance(0.15) && dice.pick(UNDOS));
   const plan = { ...(undo ? withUndo(dice, drawn, undo) : drawn) };
-  const operator = new Operator(world);
   if (only && needsShortForm(only)) plan.adopts = true;
   world.populate({ ...plan, mayGrow: plan.operations.some(name => name.includes('resize')) });
   if (plan.adopts && !(await adoptUnderFaults(world, operator))) return;

@@ -20,6 +20,7 @@ const TITLES: Readonly<Record<Name, string>> = {
   'write-at-lone-leader': 'a write that only the leader has is neither committed nor fenced in',
   'stop-while-planning': 'a stop during the plan refuses the switchover, without an internal error',
   'forgotten-changes': 'operations survive members that forget a membership change in a crash',
+  'skipped-compaction': 'no process that resumes a failover with --skip-compaction compacts',
   'lost-member': 'an operation ends without a member that is lost during it',
   'forgotten-removals': 'a failover with one member down survives a crash of the other two',
   'early-rollback': 'a rollback rules out the virtual members that were not added yet',

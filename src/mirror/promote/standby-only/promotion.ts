@@ -28,6 +28,7 @@ import { StandbyKeys } from '../../rehearsal/standby-keys.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
 import { announcePrimary } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
+import { refuseForKubernetes, warnIfCompacted } from '../kept-history.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { PromotionReadiness } from '../readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
@@ -97,7 +98,7 @@ export class StandbyOnlyPromotion {
     const verdict = evaluateStandby(
       { ...this.#found, ...this.#options, checkpoint, stage },
       facts,
-      this.#request,
+      { ...this.#request, skipCompaction: this.#readiness.keepsHistory },
     );
     const refusal = error &&
       !opening && {
@@ -154,10 +155,17 @@ export class StandbyOnlyPromotion {
     this.#wasOpen = this.#isOpen;
     try {
       if (!this.#wasOpen) {
+        if (!this.#isRecorded)
+          await refuseForKubernetes(this.#context, client, this.#request, true);
         const leftovers = await new LeftoverSearch(client, stored, this.#prefix).run(stopped);
         const checking = checkDestinationCompaction(this.#context, undefined, stopped);
         await this.#promote(client, AbortSignal.any([stopped, this.#cancelled.signal]));
-        this.#sideWarnings = [...this.#sideWarnings, ...leftovers, ...(await checking)];
+        this.#sideWarnings = [
+          ...this.#sideWarnings,
+          ...leftovers,
+          ...(await checking),
+          ...(await this.#checkHistory(client, stopped)),
+        ];
       } else if (!this.#request.dryRun) await this.#announce(client, stopped);
       this.#enter('done');
     } catch (thrown) {
@@ -203,6 +211,13 @@ export class StandbyOnlyPromotion {
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
     await this.#announce(client, signal);
     await this.#findLockKeys(data, leases);
+  }
+
+  async #checkHistory(client: EtcdClient, signal: AbortSignal): Promise<string[]> {
+    const { keepsHistory, facts } = this.#readiness;
+    if (!(keepsHistory && facts.hasRevisions)) return [];
+    const check = () => warnIfCompacted(this.#context, client, facts.revision + 1);
+    return await this.#retry("check the standby's history", check, signal);
   }
 
   #requireReady(): void {
@@ -288,6 +303,7 @@ export class StandbyOnlyPromotion {
       isComplete: false,
       highestRevision: highestRevision(facts),
       bumpTo: isRaised ? revisionTarget(facts, this.#request) : undefined,
+      keepsHistory: this.#request.skipCompaction || undefined,
       openMs: undefined,
       leaseGrace: 0,
       areLeasesSettled: false,
@@ -355,6 +371,7 @@ export class StandbyOnlyPromotion {
   #observe(record: StoredRecord): void {
     const { source = 'raft', index = 0, revision = 0, diverged, opening } = record.checkpoint ?? {};
     this.#stored = record;
+    if (opening !== undefined) this.#readiness.keepsHistory = opening.keepsHistory === true;
     this.#readiness.record({
       hasRevisions: hasRevisions(source),
       received: index,
@@ -395,7 +412,8 @@ export class StandbyOnlyPromotion {
   }
 
   #revisions(data: StandbyData): Promise<PromotionRevisions> {
-    return data.revisions(this.#readiness.facts.mayCompact === true, (done, total) => {
+    const { facts, keepsHistory } = this.#readiness;
+    return data.revisions(facts.mayCompact === true, keepsHistory, (done, total) => {
       this.#progress = stepProgress(done, total, (performance.now() - this.#stepStartedMs) / 1_000);
     });
   }

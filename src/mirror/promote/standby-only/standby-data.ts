@@ -14,6 +14,7 @@ import { keyPages } from '../../../etcd/paging/key-pages.ts';
 import type { LockKeys } from '../../../server/promotion/types.ts';
 import { statusIfAllowed } from '../../guards/destination-health.ts';
 import { LeaseKeeper } from '../../writer/leases/lease-keeper.ts';
+import { isNearQuota } from '../kept-history.ts';
 import { LeaseTtlRestorer } from '../lease-ttl-restorer.ts';
 import { isLockKey } from '../lock-keys.ts';
 import { type OnProgress, PromotionRevisions } from '../promotion-revisions.ts';
@@ -92,8 +93,12 @@ export class StandbyData implements Disposable {
     await this.#keeper.renew(ids, this.#options.signal);
   }
 
-  async revisions(mayCompact: boolean, onProgress: OnProgress): Promise<PromotionRevisions> {
-    const { record, retry } = this.#options;
+  async revisions(
+    mayCompact: boolean,
+    keepsHistory: boolean,
+    onProgress: OnProgress,
+  ): Promise<PromotionRevisions> {
+    const { client, record, retry } = this.#options;
     const meanBytes = await retry('measure the keys', () => this.#meanKeyBytes());
     return new PromotionRevisions({
       ...this.#options,
@@ -101,6 +106,7 @@ export class StandbyData implements Disposable {
       filter: this.filter,
       checkpointKey: record.key,
       mayCompact,
+      isNearQuota: keepsHistory ? () => isNearQuota(this.#context, client) : undefined,
       onProgress,
       sourceKeys: {
         sourceRevision: record.checkpoint?.revision ?? 0,

@@ -1,0 +1,22 @@
+import type { EtcdClient } from './etcd-client.ts';
+import { isEtcdError } from './grpc-errors.ts';
+
+/**
+ * Returns true if a watch from this revision would be cancelled.
+ *
+ * @param key any that the client may read
+ */
+export async function isCompacted(
+  client: EtcdClient,
+  key: Uint8Array,
+  revision: number,
+): Promise<boolean> {
+  try {
+    await client.range({ key, revision, count_only: true });
+    return false;
+  } catch (error) {
+    if (isEtcdError(error, 'required revision has been compacted')) return true;
+    if (isEtcdError(error, 'required revision is a future revision')) return false;
+    throw error;
+  }
+}

@@ -1,0 +1,131 @@
+// @module-tag ci
+
+import { describe, expect, test } from 'vitest';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { FaultLink } from '../kit/fault-link.ts';
+import { GrpcProxy } from '../kit/grpc-proxy.ts';
+import { longTest } from '../kit/long.ts';
+import { until } from '../kit/until.ts';
+import { startWatcher } from '../kit/watcher.ts';
+import {
+  programs,
+  REHEARSE,
+  revisionOf,
+  run,
+  startPair,
+  UNDO,
+  untilReceived,
+} from './rehearsal-kit.ts';
+
+const SKIP = '--skip-compaction';
+const FAILOVER = ['promote', '--accept-loss'];
+
+type Watcher = ReturnType<typeof startWatcher>;
+
+async function expectView(expected: string, ...watchers: Watcher[]): Promise<void> {
+  const views = () => watchers.map(each => each.view());
+  await expect.poll(views, { timeout: 40_000 }).toEqual(watchers.map(() => expected));
+}
+
+/** A pair with the key `svc/a`, and watchers at the standby and at an address that can be switched. */
+async function watchedPair(...flags: string[]) {
+  const pair = await startPair([...flags, '--after-promote']);
+  const { source, standby, syncer } = pair;
+  await run(source, 'put svc/a 1');
+  syncer.start();
+  await syncer.caughtUp();
+  const address = await FaultLink.start(source.endpoints[0]);
+  const proxy = await GrpcProxy.start({ programs, endpoints: standby.endpoints });
+  const watch = (url: string) => startWatcher(programs, url, 'svc/');
+  const [moving, nearby] = [watch(address.url), [...standby.endpoints, proxy.url].map(watch)];
+  const all = [moving, ...nearby];
+  await expectView('a', ...all);
+  const switchTo = ({ endpoints }: EtcdCluster): void => {
+    address.target = endpoints.join();
+    address.reset();
+  };
+  return {
+    ...pair,
+    ...{ moving, nearby, all, switchTo },
+    loseSource: () => source.members[0]?.stop('SIGKILL'),
+    async [Symbol.asyncDispose]() {
+      for (const each of all) each[Symbol.dispose]();
+      for (const each of [proxy, address, pair]) await each[Symbol.asyncDispose]();
+    },
+  };
+}
+
+describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', flag => {
+  const isReplica = flag === '--mode=replica';
+  const mainTest = flag === '--source=watch' ? longTest : test;
+
+  mainTest('watches continue through a failover', async () => {
+    await using pair = await watchedPair(flag);
+    await pair.loseSource();
+    expect(await pair.command([...FAILOVER, SKIP])).toContain('may keep a write that was lost');
+    await run(pair.standby, 'put svc/b 1', 'del svc/a');
+    pair.switchTo(pair.standby);
+    await expectView('b', ...pair.all);
+  });
+
+  longTest('watches continue from a rehearsal to the way back', async () => {
+    await using pair = await watchedPair(flag);
+    const { source, standby, syncer, command, all } = pair;
+    using stayed = startWatcher(programs, source.endpoints.join(), 'svc/');
+    await command([...REHEARSE, SKIP]);
+    await run(standby, 'put test 1');
+    await run(source, 'put svc/b 1');
+    await command(UNDO);
+    await expectView('a,b', stayed, ...all);
+
+    await pair.loseSource();
+    await command([...FAILOVER, SKIP]);
+    pair.switchTo(standby);
+    await run(standby, 'put svc/c 1');
+    source.members[0]?.start();
+    await source.ready();
+    await run(source, 'del svc/a');
+    await expectView('b', stayed);
+    await until(async () => !!(await command(['failback', '--dry-run'])), 'the plan');
+    expect(await command(['failback', '--yes'])).toContain('Saved 1 change');
+    await expectView('a,b,c', stayed, ...all);
+
+    await syncer.caughtUp();
+    await command(isReplica ? ['switchover', '--yes'] : ['promote', SKIP]);
+    pair.switchTo(source);
+    await run(source, 'put svc/d 1');
+    await expectView('a,b,c,d', stayed, ...(isReplica ? all : [pair.moving]));
+  });
+
+  for (const extra of [[], ['--standby-only']])
+    longTest(`a watcher that saw a lost write continues without the service ${extra}`, async () => {
+      await using pair = await watchedPair(flag);
+      await pair.syncer.kill();
+      await run(pair.source, 'put x 1', 'put svc/lost 1');
+      await expectView('a,lost', pair.moving);
+      await pair.loseSource();
+      await pair.command([...FAILOVER, ...extra, SKIP]);
+      await run(pair.standby, 'put svc/b 1');
+      pair.switchTo(pair.standby);
+      await expectView('a,b,lost', pair.moving);
+      await expectView('a,b', ...pair.nearby);
+    });
+
+  longTest('watches continue through a failover during a rehearsal', async () => {
+    await using pair = await watchedPair(flag);
+    const { source, standby, command } = pair;
+    await command([...REHEARSE, SKIP]);
+    using late = startWatcher(programs, `${standby.endpoints}`, 'test/', await revisionOf(standby));
+    await run(standby, 'put test/a 1');
+    await expectView('a', late);
+    await run(source, 'put svc/b 1');
+    if (flag !== '--source=watch') await untilReceived(pair.syncer, source);
+    await pair.syncer.until(({ positions }) => positions.committed >= 3);
+    await pair.loseSource();
+    await command([...FAILOVER, SKIP]);
+    pair.switchTo(standby);
+    await run(standby, 'put svc/c 1', 'put test/b 1');
+    await expectView('a,b,c', ...pair.all);
+    await expectView(isReplica ? 'a,b' : 'b', late);
+  });
+});
