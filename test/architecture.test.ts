@@ -69,6 +69,7 @@ const MIRROR_FOLDERS = [
   'failback',
   'pipeline',
   'independent',
+  'tokens',
   'rehearsal',
   'promote',
   'resync',

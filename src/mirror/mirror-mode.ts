@@ -27,6 +27,7 @@ import { RoleLoop } from './role-loop.ts';
 import type { SourceDriver } from './source/driver.ts';
 import type { DriverOptions, Source } from './source/source.ts';
 import { exportCounters, pipelineStatus, trafficOf } from './status.ts';
+import { type IndexDuty, IndexKeeper } from './tokens/index-keeper.ts';
 
 /*
  * Mirror mode writes the source's changes into any etcd cluster, through its client API. Read
@@ -48,6 +49,7 @@ export class MirrorMode implements Mode {
   readonly #loop: RoleLoop;
   readonly #oldSource: OldSourceMonitor;
   readonly #members: MemberPoller;
+  readonly #indexes: IndexKeeper;
   readonly #failover: FailoverReadiness;
 
   constructor(configured: ModeContext, source: Source, options: DriverOptions = {}) {
@@ -63,6 +65,11 @@ export class MirrorMode implements Mode {
       oldSourceOfMirror(context, source.isAnswering, () => this.#isPromoted),
     );
     this.#members = new MemberPoller(context);
+    this.#indexes = new IndexKeeper(context, {
+      duty: () => this.#indexDuty,
+      received: () =>
+        context.config.source === 'raft' ? this.#instance.pipeline?.received : undefined,
+    });
     this.#failover = new FailoverReadiness(context, {
       pipeline: () => this.#instance.pipeline,
       idleRole: () => this.#idleRole,
@@ -130,6 +137,7 @@ export class MirrorMode implements Mode {
       ...(ha && { ha: standbys === undefined ? ha : { ...ha, standbys } }),
       ...(check && { check }),
       member_lists: this.#members.lists,
+      tokens: this.#indexes.status,
       direction: this.#direction.status,
       old_source: this.#oldSource.status,
       rehearsal: this.#rehearsal,
@@ -172,6 +180,7 @@ export class MirrorMode implements Mode {
     await using _direction = isService ? this.#direction.watch(() => this.#isPromoted) : undefined;
     await using _rehearsal = this.#instance.rehearsal.start();
     await using _failover = isService ? this.#failover.start() : undefined;
+    await using _indexes = isService ? this.#indexes.start() : undefined;
     await this.#loop.run();
   }
 
@@ -194,6 +203,25 @@ export class MirrorMode implements Mode {
     const { name } = this.#loop.role;
     const isElsewhere = election?.status?.role === 'standby';
     return pipeline?.isWriting || isElsewhere || this.#isPromoted ? undefined : name;
+  }
+
+  get #indexDuty(): IndexDuty | undefined {
+    const { config, promotions } = this.#context;
+    // Once a failback has made the old source a standby, the destination is a source.
+    if (config.source === 'zookeeper' || this.#oldSource.status?.state === 'standby')
+      return undefined;
+    switch (promotions.current?.phase ?? this.#phase) {
+      case 'replicating':
+      case 'rehearsing':
+        return 'prepare';
+      case 'catching-up':
+      case 'standby':
+        return 'observe';
+      case 'promoted':
+        return 'finish';
+      default:
+        return undefined;
+    }
   }
 
   get #rehearsal(): ModeStatus['rehearsal'] {

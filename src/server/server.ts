@@ -17,6 +17,8 @@ import type { Mode, ModeContext } from './mode.ts';
 import { inDirection, type PromotionOptions, storedOptions } from './promotion/options.ts';
 import { PromotionQueue } from './promotion/queue.ts';
 import { promotionRoutes } from './promotion/routes.ts';
+import { ClientWatch } from './restarts/client-watch.ts';
+import { withRestarts } from './restarts/facts.ts';
 import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
 import { exportMetrics } from './status/export-metrics.ts';
 import type { FailoverStatus } from './status/fields/failover-status.ts';
@@ -59,6 +61,7 @@ export class Server<M extends Mode = Mode> {
   readonly #blackHoles: BlackHoleWatch;
   readonly #workspace: WorkspaceWatch;
   readonly #caughtUp: CaughtUpTime;
+  readonly #clients: ClientWatch;
   readonly #primary: PrimaryWatch;
   readonly #endpoints = new EndpointWatch();
   readonly #verdicts = new VerdictTracker();
@@ -117,6 +120,7 @@ export class Server<M extends Mode = Mode> {
       openDestination,
       readPromotion,
     });
+    this.#clients = new ClientWatch(this.#context, { status, currentConfig });
     this.#http = new HttpServer(httpOptionsOf(config), logger, error => errors.record(error));
     this.#http.add(
       ...promotionRoutes(promotions, () => this.#promotionOptions(this.mode.status())),
@@ -169,6 +173,7 @@ export class Server<M extends Mode = Mode> {
         await using _caughtUp = this.#caughtUp.start(this.#context.logger);
         await using _endpoints = this.#endpoints.start(this.#context);
         await using _primary = this.#primary.start();
+        await using _clients = await this.#clients.start();
         await using _activeAnswer = this.#activeAnswer.start();
         await using _history = history?.start();
         // A promotion ends a passive instance, through which `promote` may be following it.
@@ -209,7 +214,7 @@ export class Server<M extends Mode = Mode> {
     const modeStatus = this.mode.status();
     const phase = promotions.current?.phase ?? (this.#hasStopped ? 'stopped' : modeStatus.phase);
     const uptimeSeconds = Math.floor((performance.now() - this.#startedMs) / 1_000);
-    const promotion = promotions.status;
+    const promotion = this.#promotion;
     const promotion_options = this.#promotionOptions(modeStatus);
     const common = buildStatus(
       phase,
@@ -243,12 +248,21 @@ export class Server<M extends Mode = Mode> {
       replicated_at: timeOf(this.#replicated.sample(status, nowMs)),
       caught_up_at: timeOf(this.#caughtUp.of(status, nowMs)),
     };
-    const summarized = withResolvedErrors({ overview: overviewOf(assessed, nowMs), ...assessed });
+    const summarized = withResolvedErrors({
+      overview: overviewOf(assessed, nowMs),
+      ...assessed,
+      restarts: this.#clients.restartsIn(assessed),
+    });
     return withCompleteCommands(summarized, config);
   }
 
   #promotionOptions(status: ModeStatus): PromotionOptions {
     return storedOptions(inDirection(this.#context.config, isReversedIn(status)));
+  }
+
+  get #promotion(): Status['promotion'] {
+    const { status, current } = this.#context.promotions;
+    return status && current && withRestarts(status, current, this.#clients.clients);
   }
 
   get #failover(): FailoverStatus {

@@ -243,13 +243,13 @@ describe.concurrent('promote', () => {
     await post('lock/lock', { name: btoa('jobs'), lease: 0xabc });
     syncer.start();
     await syncer.caughtUp();
-    const warning = { text: expect.stringMatching(/1 key named like a lock.*jobs\/abc/) };
-    expect((await setup.promote(['--dry-run'])).status.warnings).toContainEqual(warning);
+    const locks = expect.objectContaining({ clients: expect.stringMatching(/locks.*jobs\//) });
+    expect((await setup.promote(['--dry-run'])).status.restarts).toContainEqual(locks);
     source.members[0]?.signal('SIGSTOP');
     const { status } = await setup.promote(['--accept-loss']);
     await source.members[0]?.stop('SIGKILL');
     expect(status).toMatchObject({ step: 'done', source_answers: false, complete: false });
-    expect(status.warnings).toContainEqual(warning);
+    expect(status.restarts).toContainEqual(locks);
     expect(status.seat).toContain('etcdctl member remove');
   });
 

@@ -10,6 +10,7 @@ export type PromotionStep =
   | 'ending replication'
   | 'raising the revision'
   | 'writing keys once more'
+  | 'raising the raft index'
   | 'giving leases their own lifetimes'
   | 'ending our keepalives'
   | 'settling leases'

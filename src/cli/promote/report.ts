@@ -7,6 +7,8 @@ import {
   type PromotionIssue,
   type PromotionStatus,
 } from '../../server/promotion/types.ts';
+import type { RestartKind } from '../../server/restarts/types.ts';
+import { describeRestart } from '../../server/restarts/types.ts';
 
 /*
  * Formats the result of `promote`, which ends replication and opens the destination to clients.
@@ -133,6 +135,7 @@ function reportText(status: PromotionStatus, all: readonly Row[], refusal?: stri
     ...rows.map(({ name, value }) => `  ${name.padEnd(width)}  ${value}`),
     ...hindrances.map(issue => `  blocker: ${issueText(issue)}`),
     ...warnings.map(issue => `  warning: ${issueText(issue)}`),
+    ...restartLines(status),
     // Do not repeat an error that is already listed as a blocker.
     ...(error === undefined || hindrances.some(({ code }) => code === error.code)
       ? []
@@ -149,16 +152,29 @@ function reportText(status: PromotionStatus, all: readonly Row[], refusal?: stri
  */
 export function interimText(status: PromotionStatus): string {
   const warningLines = status.warnings.map(issue => `  warning: ${issueText(issue)}`);
-  return [headline(status), ...warningLines].map(printable).join('\n');
+  return [headline(status), ...warningLines, ...restartLines(status)].map(printable).join('\n');
 }
 
 /** The warnings come first, since some of them say what to do before any client moves. */
-export function completionText({ warnings, rehearsal }: PromotionStatus): string {
-  const lines = warnings.map(issue => printable(`  ${issueText(issue)}`));
+export function completionText(status: PromotionStatus): string {
+  const { warnings, rehearsal } = status;
+  // The other restarts can wait for the report.
+  const lines = [
+    ...warnings.map(issue => `  ${issueText(issue)}`),
+    ...restartLines(status, 'locks'),
+  ].map(printable);
   const [heading, result] = rehearsal
     ? ['Before you test:', 'The standby is writable. Start the clients that you want to test.']
     : ['Before you switch clients:', 'Promotion complete. Switch clients to the destination now.'];
   return [...(lines.length > 0 ? [heading, ...lines] : []), result].join('\n');
+}
+
+/** A warning about revisions already has the advice, with its figures. */
+function restartLines({ restarts = [], dry_run }: PromotionStatus, only?: RestartKind): string[] {
+  return restarts
+    .filter(({ kind, code }) => kind !== 'revisions' || (dry_run && code === undefined))
+    .filter(({ kind }) => kind === (only ?? kind))
+    .map(restart => `  restart: ${describeRestart(restart)}`);
 }
 
 function headline(status: PromotionStatus, refusal = 'Not promoted.'): string {

@@ -1,8 +1,10 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
+import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { StandbyOnlyPromotion } from '../../mirror/promote/standby-only/promotion.ts';
+import { openStandbyClient } from '../../replica/membership/standby-client.ts';
 import { ReplicaStandbyPromotion } from '../../replica/recovery/standby-promotion.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import {
@@ -11,6 +13,9 @@ import {
   type PromotionStatus,
   withFlags,
 } from '../../server/promotion/types.ts';
+import { clientsFile, readClients, UNEXAMINED } from '../../server/restarts/client-watch.ts';
+import { withRestarts } from '../../server/restarts/facts.ts';
+import type { Clients } from '../../server/restarts/restarts.ts';
 import type { PromotionMethod } from './fence.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
@@ -18,7 +23,7 @@ import { statusToReport } from './report.ts';
 const PRINT_MS = 50;
 
 /** A promotion that needs neither a running etcd-syncer nor its data. */
-interface StandalonePromotion extends Pick<Promotion, 'status' | 'cancel'> {
+interface StandalonePromotion extends Pick<Promotion, 'status' | 'mirror' | 'cancel'> {
   /** Reports a refusal or failure in `status.error`, or rejects if there is no status to show. */
   run(signal: AbortSignal): Promise<void>;
 }
@@ -46,9 +51,29 @@ export function fromStandby(
       const timer = setInterval(() => printer.show(promotion.status), PRINT_MS);
       const status = await run(promotion, signal).finally(() => clearInterval(timer));
       printer.show(status);
-      return statusToReport(withFlags(status, optionFlags(request)), {}, request.dryRun);
+      const clients = await findClients(context, status, signal);
+      const named = withRestarts(status, { request, mirror: promotion.mirror }, clients);
+      return statusToReport(withFlags(named, optionFlags(request)), {}, request.dryRun);
     },
   };
+}
+
+/** Falls back on what the service knew. A replica's standby has no leader to ask before its promotion. */
+async function findClients(
+  context: Context,
+  status: PromotionStatus,
+  signal: AbortSignal,
+): Promise<Clients> {
+  const { config, logger } = context;
+  const isReplica = config.mode === 'replica';
+  using access = new PairAccess(context, isReplica ? openStandbyClient : undefined);
+  try {
+    if (status.error === undefined && !(isReplica && status.dry_run))
+      return await access.use('destination', client => readClients(client, config), signal);
+  } catch (error) {
+    logger.info({ reason: errorText(error) }, 'could not survey the clients');
+  }
+  return (await clientsFile(context).load())?.clients ?? UNEXAMINED;
 }
 
 function createPromotion(

@@ -21,7 +21,9 @@ import {
 /* Finds out what a cluster's clients use it for. It reads no range, and adds no raft entry. */
 
 const MAX_LEASES = 2_000;
-const MAX_KEYS = 50_000;
+const MAX_KEYS = 20_000;
+/** Listing this many keys costs about as much as one more request. */
+const KEYS_PER_REQUEST = 20;
 const MAX_VALUES = 200;
 const MAX_VALUE_BYTES = 4_096;
 const IN_FLIGHT = 8;
@@ -37,6 +39,11 @@ export interface ClientSurvey extends LeaseUses {
   readonly isPartial: boolean;
 }
 
+interface SurveyResult extends ClientSurvey {
+  /** Roughly what the survey has cost the cluster. */
+  readonly requests: number;
+}
+
 /** How the surveyed cluster holds the pair's data. The functions return undefined for other keys. */
 interface View {
   readonly fromSource: (key: ByteString) => ByteString | undefined;
@@ -45,7 +52,7 @@ interface View {
 }
 
 /** Surveys a source, or a replica's standby. */
-export function surveyClients(client: EtcdClient, filter?: KeyFilter): Promise<ClientSurvey> {
+export function surveyClients(client: EtcdClient, filter?: KeyFilter): Promise<SurveyResult> {
   const toStandby: View['toStandby'] = key => (filter ? filter.map(key) : key);
   const fromSource: View['fromSource'] = key => toStandby(key) && key;
   return survey(client, { fromSource, toStandby, maxTtl: MAX_SESSION_SECONDS });
@@ -56,7 +63,7 @@ export function surveyMirroredClients(
   client: EtcdClient,
   filter: KeyFilter,
   ttlFloor: number,
-): Promise<ClientSurvey> {
+): Promise<SurveyResult> {
   return survey(client, {
     fromSource: key => filter.map(key),
     toStandby: key => (filter.isTarget(key) ? key : undefined),
@@ -64,14 +71,14 @@ export function surveyMirroredClients(
   });
 }
 
-async function survey(client: EtcdClient, view: View): Promise<ClientSurvey> {
+async function survey(client: EtcdClient, view: View): Promise<SurveyResult> {
   const has = async (sourceKey: ByteString): Promise<boolean> => {
     const key = view.fromSource(sourceKey);
     return key !== undefined && (await readValue(client, key)) !== undefined;
   };
   const isKubernetes = await has(DEFAULT_NAMESPACE_KEY);
   const ignored = isKubernetes ? view.fromSource(KUBERNETES_PREFIX) : undefined;
-  const { found, isPartial } = await sampleLeasedKeys(client, view.maxTtl);
+  const { found, isPartial, requests } = await sampleLeasedKeys(client, view.maxTtl);
   const keys: LeasedKey[] = [];
   const values = new Map<ByteString, string>();
   for (const each of found) {
@@ -84,15 +91,23 @@ async function survey(client: EtcdClient, view: View): Promise<ClientSurvey> {
   const uses = classifyLeasedKeys(keys, values);
   const applications = new Set(uses.applications);
   if (await has(VAULT_KEY)) applications.add('Vault');
-  return { ...uses, applications: [...applications], isKubernetes, isPartial };
+  return {
+    ...uses,
+    applications: [...applications],
+    isKubernetes,
+    isPartial,
+    requests: requests + values.size,
+  };
 }
 
 async function sampleLeasedKeys(
   client: EtcdClient,
   maxTtl: number,
-): Promise<{ readonly found: readonly LeasedKey[]; readonly isPartial: boolean }> {
+): Promise<
+  { readonly found: readonly LeasedKey[] } & Pick<SurveyResult, 'isPartial' | 'requests'>
+> {
   const ids = await unlessDenied(leaseIds(client));
-  if (ids === undefined) return { found: [], isPartial: true };
+  if (ids === undefined) return { found: [], isPartial: true, requests: 1 };
   const stride = Math.ceil(ids.length / MAX_LEASES);
   const found: LeasedKey[] = [];
   let isPartial = stride > 1;
@@ -105,7 +120,7 @@ async function sampleLeasedKeys(
     keysLeft -= keys.length;
     if (details && details.granted <= maxTtl) for (const key of keys) found.push({ key, lease });
   });
-  return { found, isPartial };
+  return { found, isPartial, requests: sample.length + (MAX_KEYS - keysLeft) / KEYS_PER_REQUEST };
 }
 
 /** Returns the start of the value, or undefined if the key is missing or may not be read. */

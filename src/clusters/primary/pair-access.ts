@@ -48,13 +48,13 @@ export class PairAccess implements Disposable {
 
   read(side: PairSide, signal: AbortSignal): Promise<ClusterView> {
     const { checkpointPrefix } = this.#context.config;
-    return this.#use(side, client => readClusterView(client, checkpointPrefix), signal);
+    return this.use(side, client => readClusterView(client, checkpointPrefix), signal);
   }
 
   /** See `PrimaryStore.raiseTo`. */
   write(side: PairSide, record: PrimaryRecord, signal: AbortSignal): Promise<PrimaryRecord> {
     const { checkpointPrefix } = this.#context.config;
-    return this.#use(
+    return this.use(
       side,
       client => new PrimaryStore(client, checkpointPrefix, record).raiseTo(record),
       signal,
@@ -65,10 +65,12 @@ export class PairAccess implements Disposable {
     for (const side of this.#connections.keys()) this.#close(side);
   }
 
-  async #use<T>(
+  /** Runs any other request on the kept connection. */
+  async use<T>(
     side: PairSide,
     request: (client: EtcdClient) => Promise<T>,
     signal: AbortSignal,
+    timeoutMs = TIMEOUT_MS,
   ): Promise<T> {
     const refusal = this.#refusals.get(side);
     if (refusal !== undefined && performance.now() < refusal.untilMs) throw refusal.error;
@@ -76,7 +78,7 @@ export class PairAccess implements Disposable {
     this.#connections.set(side, connection);
     const done = new AbortController();
     try {
-      const deadline = withTimeout(AbortSignal.any([signal, done.signal]), TIMEOUT_MS);
+      const deadline = withTimeout(AbortSignal.any([signal, done.signal]), timeoutMs);
       return await orAborted(
         connection.then(({ client }) => request(client)),
         deadline,
@@ -98,7 +100,7 @@ export class PairAccess implements Disposable {
   }
 
   #close(side: PairSide): void {
-    // `#use` has reported a failure to connect.
+    // `use` has reported a failure to connect.
     this.#connections.get(side)?.then(
       connection => connection[Symbol.dispose](),
       () => undefined,

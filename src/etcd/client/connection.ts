@@ -19,6 +19,7 @@ import {
 import { Http2Calls } from './http2-calls.ts';
 import type { GrpcCall, GrpcListener, GrpcRequest } from './http2-connection.ts';
 import { toId } from './int64.ts';
+import { MemberMetrics } from './member-metrics.ts';
 import { asBuffer, PreopenedCalls, type UnaryCallback } from './preopened-calls.ts';
 import { isRead, type WriteGate } from './write-gate.ts';
 
@@ -248,6 +249,11 @@ export class EtcdConnection {
     if (!this.#token.isRejectedBy(refusal)) return false;
     this.#token.drop();
     return true;
+  }
+
+  /** Fetches /metrics from the current endpoint. */
+  metrics(): Promise<MemberMetrics> {
+    return MemberMetrics.fetch(urlOf(this.endpoint), this.#options.tls);
   }
 
   /** Logs in if necessary. The token is empty without a user, or while auth is disabled. */

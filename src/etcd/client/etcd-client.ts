@@ -80,11 +80,6 @@ export class EtcdClient extends EtcdConnection {
     return new EtcdClient(this.optionsWith({ user, password }));
   }
 
-  /** Like `as`, for a token that is never renewed. */
-  withToken(initialToken: string): EtcdClient {
-    return new EtcdClient(this.optionsWith({ user: undefined, password: undefined, initialToken }));
-  }
-
   /**
    * A client of the same cluster that uses less CPU per call, for tens of thousands of requests of
    * a few KiB each. It is closed with this client.

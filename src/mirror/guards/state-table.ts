@@ -2,8 +2,8 @@ import {
   admitIn,
   type Cell,
   IN_REHEARSAL,
-  refuse,
   type Row,
+  refuse,
   type StepRows,
 } from '../../base/errors/state-table.ts';
 import {
@@ -188,6 +188,7 @@ export const PROMOTION_STEPS: StepRows<PromotionStep, Stage> = {
   'ending replication': ['replicating', ...OPENING],
   'raising the revision': OPENING,
   'writing keys once more': OPENING,
+  'raising the raft index': OPENING,
   'giving leases their own lifetimes': OPENING,
   'ending our keepalives': OPENING,
   'settling leases': ['promoted'],

@@ -12,8 +12,9 @@ import { rehearsalWarnings } from '../rehearsal/standby-use.ts';
 import type { Source } from '../source/source.ts';
 import { checkDestinationCompaction } from './compaction-check.ts';
 import { type OfflinePromotionTarget, promoteOffline } from './promote-offline.ts';
-import { MirrorPromotion, type PromotionOptions } from './promotion.ts';
+import { MirrorPromotion } from './promotion.ts';
 import { countDifferences } from './promotion-check.ts';
+import type { PromotionOptions } from './promotion-options.ts';
 
 /**
  * How long a promotion waits for a connection to the source. After that, it continues without one

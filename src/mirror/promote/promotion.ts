@@ -8,6 +8,7 @@ import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { Promotion } from '../../server/promotion/queue.ts';
 import {
   type PromotionIssue,
   type PromotionRequest,
@@ -18,7 +19,6 @@ import {
 import type { Phase } from '../../server/status/fields/phase.ts';
 import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import type { InspectedRehearsal } from '../rehearsal/inspect.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';
 import type { RetireResult } from '../source/stream.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
@@ -27,15 +27,17 @@ import { retryHeldAuth } from './held-auth.ts';
 import { isNearQuota, refuseForKubernetes, warnIfCompacted } from './kept-history.ts';
 import { checkLeftovers } from './leftover-check.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
+import type { PromotionOptions } from './promotion-options.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { positionsOf } from './promotion-positions.ts';
 import { newRecord, PromotionRecordStore } from './promotion-record-store.ts';
 import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
+import { raiseIndex } from './raise-index.ts';
 import { PromotionReadiness } from './readiness.ts';
 import { keepLearner, startRetiring } from './retire-source.ts';
 import { revisionTarget } from './revisions.ts';
 import { settlePromoted } from './settle-promoted.ts';
-import type { SourceProbe } from './source-deadline.ts';
+import { outcomeForClients } from './verdict.ts';
 import { grantWitness } from './witness.ts';
 
 /*
@@ -58,34 +60,6 @@ const DRY_RUN_DRAIN_MS = 10_000;
 const WITNESS_RESERVE_SECONDS = 3_600;
 
 type PromotionContext = Context & Pick<RunContext, 'errors'>;
-
-export interface PromotionOptions {
-  readonly request: PromotionRequest;
-  readonly clusterId: bigint;
-  readonly probe: SourceProbe;
-  /** The reason why no learner could be added, although the source is up. */
-  readonly noLearnerReason?: PromotionIssue | undefined;
-  /** The evidence, if any, that the source's history has diverged from the destination's. */
-  readonly diverged?: string | undefined;
-  /**
-   * True if the request had to wait for a connection to the source. --accept-loss is then ignored
-   * if the source responds.
-   */
-  readonly isLate?: boolean;
-  /** True if the promotion record already exists, and this promotion finishes an earlier one. */
-  readonly isResumed?: boolean;
-  /** Copies a rehearsal's keys from the destination to the data directory. */
-  readonly keepRehearsal?: ((clusterId: bigint) => Promise<void>) | undefined;
-  /** Compares the source with the destination, and returns the number of differences. */
-  readonly compare: (signal: AbortSignal) => Promise<number>;
-  /** Returns further warnings. It runs beside the other steps, so that clients do not wait for it. */
-  readonly findWarnings?: (
-    replication: PromotionPipeline,
-    signal: AbortSignal,
-  ) => Promise<readonly string[]>;
-  /** For a dry run, which finds the standby as a rehearsal's test has left it. */
-  readonly inspectRehearsal?: (signal: AbortSignal) => Promise<InspectedRehearsal | undefined>;
-}
 
 /**
  * One promotion, from the readiness checks to the settling of the last lease. Its progress is
@@ -164,6 +138,10 @@ export class MirrorPromotion {
     // No process resumes a rehearsal that has failed.
     const hasFailed = this.request.rehearsal === true && this.#error !== undefined;
     return this.#step === 'done' || this.#step === 'refused' || hasFailed;
+  }
+
+  get mirror(): Promotion['mirror'] {
+    return outcomeForClients(this.#readiness.facts, this.request);
   }
 
   get status(): PromotionStatus {
@@ -267,6 +245,7 @@ export class MirrorPromotion {
       await this.#checkHistory(replication, signal);
       await this.#sideChecks;
       await this.#readiness.readLockKeys(replication);
+      await this.#raiseIndex(replication, signal);
       this.#enter('done');
       return;
     }
@@ -576,6 +555,7 @@ export class MirrorPromotion {
       this.#enter('writing keys once more');
       await revisions.rewriteKeys(bumpTo + missed);
     }
+    await this.#raiseIndex(replication, signal);
     // The leases' owners stay at the source, so the raised TTLs must still cover an outage.
     if (this.request.rehearsal) return;
     // Wait for the learner's removal before shortening any TTL. With a slow source it can
@@ -586,6 +566,22 @@ export class MirrorPromotion {
     await leases.restoreTtls(leaseLimit, this.#onProgress);
     this.#enter('ending our keepalives');
     await leases.stopKeepalives();
+  }
+
+  async #raiseIndex({ destination }: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    const tokens = await raiseIndex(this.#context, {
+      client: destination.client,
+      sourceId: this.#options.clusterId,
+      isRaft: this.#context.config.source === 'raft',
+      facts: this.#readiness.facts,
+      request: this.request,
+      onProgress: (done, total) => {
+        this.#enter('raising the raft index');
+        this.#onProgress(done, total);
+      },
+      signal,
+    });
+    this.#readiness.record({ tokens });
   }
 
   #leaseScope(checkpoint: Checkpoint | undefined): LeaseScope {

@@ -72,15 +72,17 @@ function unseenRevisions({
     : MIN_UNSEEN_REVISIONS + Math.ceil((sourceRate * msSinceCaughtUp) / 1_000);
 }
 
+/** Returns how many revisions, or raft entries, a promotion allows for beyond the known ones. */
+export function unseenMargin(facts: PromotionFacts): number {
+  return Math.min(MAX_UNSEEN_REVISIONS, unseenRevisions(facts));
+}
+
 /** Returns the revision that the destination must exceed before clients arrive. */
 export function revisionTarget(
   facts: PromotionFacts,
   { bumpMargin = 0 }: PromotionRequest,
 ): number {
-  return (
-    highestRevision(facts) +
-    Math.max(bumpMargin, Math.min(MAX_UNSEEN_REVISIONS, unseenRevisions(facts)))
-  );
+  return highestRevision(facts) + Math.max(bumpMargin, unseenMargin(facts));
 }
 
 /** Estimates the duration of the work at the measured rates. */

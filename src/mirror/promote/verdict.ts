@@ -1,6 +1,7 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatCountOf, formatEntries } from '../../base/util/units.ts';
 import { quote } from '../../etcd/wire/describe.ts';
+import type { Promotion } from '../../server/promotion/queue.ts';
 import { MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import type {
   PromotionFacts,
@@ -8,7 +9,7 @@ import type {
   PromotionRequest,
   PromotionVerdict,
 } from '../../server/promotion/types.ts';
-import { lockWarnings } from './lock-keys.ts';
+import { compareRevisions } from '../guards/revisions.ts';
 import { revisionWarnings, unapplied } from './revisions.ts';
 
 /** Restoring a lease's TTL takes three requests: a lookup, a revoke and a grant. */
@@ -50,13 +51,24 @@ export function evaluatePromotion(
       ...(request.rehearsal ? [] : lossWarnings(facts, request)),
       ...missedWriteWarnings(facts),
       ...revisionWarnings(facts, request),
-      ...lockWarnings(facts.lockKeys),
       ...changedKeyWarnings(facts, request),
       ...unappliedAuthWarnings(facts),
       ...(request.rehearsal ? skippedTtlWarnings : raisedTtlWarnings)(facts, request),
       ...graceWarnings(facts),
     ],
   };
+}
+
+/** Sums up what the promotion means for the source's clients. */
+export function outcomeForClients(
+  facts: PromotionFacts,
+  request: PromotionRequest,
+): Promotion['mirror'] {
+  if (facts.hasRevisions === false) return 'migration';
+  const isLow = revisionWarnings(facts, request).some(({ code }) => code === 'DEST_REVISION_LOW');
+  const isHigh = compareRevisions(facts.revision, facts.destinationRevision).state === 'high';
+  const revisions = isLow ? 'low' : isHigh ? 'high' : 'raised';
+  return { revisions, tokens: facts.tokens, lockKey: facts.lockKeys?.example };
 }
 
 /** Returns the blocker that --accept-loss does not lift, if any. /status asks this too. */

@@ -20,6 +20,7 @@ import { quote } from '../../etcd/wire/describe.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
 import type { Source } from '../source/source.ts';
+import { describeReturningTokens } from '../tokens/issuers.ts';
 import type { Baseline } from './baseline.ts';
 import { Cleanup } from './cleanup.ts';
 import {
@@ -94,6 +95,9 @@ export async function planUndo(
     ...(damage ? await describeDamage(standby, damage) : []),
     isRoot && isRehearsal && (await describeWriters(standby)),
     ...(isRoot ? await cleanup.describe() : []),
+    isRoot &&
+      config.source !== 'zookeeper' &&
+      (await describeReturningTokens(context, client, signal)),
     !isRehearsal &&
       config.source === 'raft' &&
       !config.join &&

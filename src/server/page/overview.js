@@ -21,8 +21,10 @@ const CONDITIONS = {
 };
 
 /** @param {Status} status */
-export function renderOverview({ overview }) {
+export function renderOverview({ overview, restarts = [] }) {
   if (overview === undefined) return;
+  byId('restarts-panel').hidden = restarts.length === 0;
+  setChildren('restarts', restarts.map(restartItem));
   setChildren('conditions', overview.conditions.map(conditionItem));
   renderAnswer('primary', overview.primary);
   renderAnswer('data', overview.standby_data);
@@ -76,6 +78,12 @@ function memberRow({ name = '', role, state, url = '' }) {
 function renderLink({ state, text, path }) {
   Object.assign(byId('link').dataset, { state: LINK_STATES[state], flow: state });
   setChildren('link', [node('strong', '', text), node('div', 'arrow'), node('small', '', path)]);
+}
+
+/** @param {import('../restarts/types.ts').Restart} restart */
+function restartItem({ clients, reason, remedy }) {
+  const advice = remedy === undefined ? [] : rich(` To avoid that, ${remedy}.`);
+  return node('li', '', node('strong', '', clients), `: ${reason}.`, ...advice);
 }
 
 /** @param {Overview['conditions'][number]} condition */

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { LEASE_LIMIT_SECONDS } from '../../config/options/promotion.ts';
+import type { MirrorOutcome } from '../restarts/types.ts';
 import type { Phase } from '../status/fields/phase.ts';
 import {
   optionFlags,
@@ -29,6 +30,8 @@ export interface Promotion {
   readonly request: PromotionRequest;
   /** undefined = it has not started yet. */
   readonly status: PromotionStatus | undefined;
+  /** Mirror mode only. A `migration` has no clients of etcd yet. */
+  readonly mirror?: MirrorOutcome | 'migration' | undefined;
   /** The phase to report for the process; undefined = report the replication's phase. */
   readonly phase: Phase | undefined;
   /** True once the promotion has finished or was refused. */

@@ -8,6 +8,7 @@ import {
   EXPLICIT_BUMP_LIMIT_SECONDS,
   LEASE_LIMIT_SECONDS,
 } from '../../config/options/promotion.ts';
+import type { Restart, TokenStatus } from '../restarts/types.ts';
 
 /*
  * The request and status of a promotion, which ends replication and makes the destination writable.
@@ -209,6 +210,7 @@ export interface PromotionFacts {
   readonly rates?: WriteRates | undefined;
   /** The number of leases that will expire at the destination before --lease-grace has elapsed. */
   readonly leasesCutShort: number;
+  readonly tokens?: TokenStatus | undefined;
   readonly lockKeys?: LockKeys | undefined;
   /** True if the destination holds a rehearsal's data. */
   readonly isInRehearsal?: boolean;
@@ -284,6 +286,8 @@ export interface PromotionStatus extends PromotionVerdict {
   /** The time from the start of the promotion until clients could switch. */
   readonly seconds?: number | undefined;
   readonly leases?: LeaseCounts | undefined;
+  /** Present once clients can switch, and at the end of a dry run. Not for a rehearsal or ZooKeeper. */
+  readonly restarts?: readonly Restart[] | undefined;
   readonly error?: { readonly code: string; readonly message: string } | undefined;
 }
 

@@ -3,6 +3,7 @@ import type { NameProblem } from '../../base/net/resolver.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
 import type { PromotionOptions } from '../promotion/options.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
+import type { Restart, TokenStatus } from '../restarts/types.ts';
 import type { Verdict } from './fields/assessment.ts';
 import type { AuditStatus } from './fields/audit-status.ts';
 import type { WriteHoldStatus } from './fields/cleanup-status.ts';
@@ -167,6 +168,9 @@ export interface Status extends SourceSections {
   readonly conditions?: readonly Condition[];
   /** undefined = the process runs an older release. */
   readonly failover?: FailoverStatus;
+  /** The clients that a failover would leave in need of a restart. Absent until they have been surveyed. */
+  readonly restarts?: readonly Restart[] | undefined;
+  readonly tokens?: TokenStatus | undefined;
   /** The value of --mode; undefined = the process runs an older release. */
   readonly mode?: ModeName;
   /** The fields that are present only for compatibility: they do not apply here, or are not known yet. */

@@ -64,6 +64,8 @@ const NAMES = {
   sourceLevel: 'source-level',
   mirrorRehearsal: 'mirror-rehearsal.json',
   lastCheck: 'last-check.json',
+  clients: 'clients.json',
+  tokenIssuers: 'token-issuers.json',
   strayPut: 'stray-put.json',
   promotedWrites: 'promoted-writes.json',
 } as const;
@@ -324,8 +326,8 @@ export class DataDir {
     return join(this.root.path, 'timelines');
   }
 
-  /** An observation that only /status uses: see evidence-file.ts. */
-  evidence(name: 'lastCheck' | 'strayPut' | 'promotedWrites'): string {
+  /** An observation that replication does not depend on: see evidence-file.ts. */
+  evidence(name: 'lastCheck' | 'strayPut' | 'promotedWrites' | 'clients' | 'tokenIssuers'): string {
     return this.#pathOf(name);
   }
 

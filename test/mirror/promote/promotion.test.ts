@@ -26,7 +26,7 @@ const filter = keyFilterOf(loadConfig({}, {}));
 
 function promotionOf(request: Partial<PromotionRequest>, flags: GivenFlags = {}): MirrorPromotion {
   const errors = new ErrorLog(logger, new Metrics());
-  const context = { config: loadConfig(flags, {}), logger, errors };
+  const context = { config: loadConfig(flags, {}), environment: {}, logger, errors };
   return new MirrorPromotion(context, {
     request: {
       dryRun: false,

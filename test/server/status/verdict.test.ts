@@ -167,20 +167,9 @@ describe('the verdict', () => {
     expect([state, detail]).toEqual(['good', expect.stringContaining('v2 API')]);
   });
 
-  test('mentions a low destination revision and stays good', () => {
-    const detailOf = (revision_state?: 'high' | 'overtaken' | 'low'): string => {
-      const destination = { ...healthy.destination, revision_state };
-      const { state, detail } = verdictOf({ ...healthy, destination });
-      expect(state).toBe('good');
-      return detail;
-    };
-    for (const low of ['low', 'overtaken'] as const) {
-      expect(detailOf(low)).toContain('DEST_REVISION_LOW');
-    }
-    // The status of an earlier release has no `revision_state`.
-    for (const other of ['high', undefined] as const) {
-      expect(detailOf(other)).not.toContain('revision');
-    }
+  test('stays good with a low destination revision', () => {
+    const destination = { ...healthy.destination, revision_state: 'low' } as const;
+    expect(verdictOf({ ...healthy, destination }).state).toBe('good');
   });
 
   test('is not bad in replica mode while a first copy keeps the standby without a leader', () => {

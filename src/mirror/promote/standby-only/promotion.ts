@@ -14,6 +14,7 @@ import { destinationCluster } from '../../../clusters/cluster.ts';
 import { freeQuota, WOULD_FREE_QUOTA } from '../../../clusters/free-quota.ts';
 import type { Context } from '../../../config/context.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
+import type { Promotion } from '../../../server/promotion/queue.ts';
 import {
   type PromotionRequest,
   type PromotionStatus,
@@ -30,9 +31,11 @@ import { announcePrimary } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
 import { refuseForKubernetes, warnIfCompacted } from '../kept-history.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
+import { raiseIndex } from '../raise-index.ts';
 import { PromotionReadiness } from '../readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
 import { findAlarm } from '../standby-facts.ts';
+import { outcomeForClients } from '../verdict.ts';
 import { findInstance } from './find-instance.ts';
 import { LeftoverSearch } from './leftovers.ts';
 import { type PromotionLock, tryLock } from './lock.ts';
@@ -87,6 +90,10 @@ export class StandbyOnlyPromotion {
     this.#prefix = utf8ToByteString(context.config.checkpointPrefix);
     const { clusterId = 0n } = options;
     this.#readiness = new PromotionReadiness(context, { request, clusterId, retry: this.#retry });
+  }
+
+  get mirror(): Promotion['mirror'] {
+    return outcomeForClients(this.#readiness.facts, this.#request);
   }
 
   get status(): PromotionStatus | undefined {
@@ -184,7 +191,10 @@ export class StandbyOnlyPromotion {
     const leases = await data.listLeases();
     this.#found = { knowsKeys: data.knowsKeys, leases: leases.length };
     await this.#assess(client, data, signal);
-    if (this.#request.dryRun) return await this.#findLockKeys(data, leases);
+    if (this.#request.dryRun) {
+      await this.#raiseIndex(client, signal);
+      return await this.#findLockKeys(data, leases);
+    }
     this.#requireReady();
     this.#enter('ending replication');
     if (!this.#hasEndedReplication) await this.#endReplication(client, signal);
@@ -336,6 +346,7 @@ export class StandbyOnlyPromotion {
       this.#enter('writing keys once more');
       if (data.knowsKeys) await revisions.rewriteKeys(opening.bumpTo);
     }
+    await this.#raiseIndex(client, signal);
     this.#enter('ending our keepalives');
     await data.renewLeases(leases);
     // Wrapping the record has already invalidated the delayed transactions that these guard against.
@@ -354,6 +365,26 @@ export class StandbyOnlyPromotion {
       signal,
     );
     await this.#reread(client, signal);
+  }
+
+  async #raiseIndex(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const { clusterId: sourceId, checkpoint } = this.#record;
+    const onProgress = (done: number, total: number): void => {
+      if (done === 0) this.#enter('raising the raft index');
+      this.#progress = stepProgress(done, total, (performance.now() - this.#stepStartedMs) / 1_000);
+    };
+    const { facts } = this.#readiness;
+    const isRaft = (checkpoint?.source ?? 'raft') === 'raft';
+    const promotion = {
+      client,
+      sourceId,
+      isRaft,
+      facts,
+      request: this.#request,
+      onProgress,
+      signal,
+    };
+    this.#readiness.record({ tokens: await raiseIndex(this.#context, promotion) });
   }
 
   /** Throws PROMOTE_STANDBY_SERVED if anything but a promotion has changed the checkpoint. */

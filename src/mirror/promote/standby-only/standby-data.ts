@@ -2,6 +2,7 @@ import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { filterHash } from '../../../checkpoint/checkpoint.ts';
+import { isLockKey } from '../../../clusters/clients/leased-keys.ts';
 import { TestKeys } from '../../../clusters/test-keys.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
@@ -16,7 +17,6 @@ import { statusIfAllowed } from '../../guards/destination-health.ts';
 import { LeaseKeeper } from '../../writer/leases/lease-keeper.ts';
 import { isNearQuota } from '../kept-history.ts';
 import { LeaseTtlRestorer } from '../lease-ttl-restorer.ts';
-import { isLockKey } from '../lock-keys.ts';
 import { type OnProgress, PromotionRevisions } from '../promotion-revisions.ts';
 import type { StoredRecord } from './record.ts';
 

@@ -1,3 +1,4 @@
+import { describeRestart, type Restart } from '../../restarts/types.ts';
 import type { Verdict } from '../fields/assessment.ts';
 import type {
   Answer,
@@ -93,6 +94,16 @@ export function formatConditions(
     return hang(head, width + 4, wrap(inSeconds(evidence), width + 4, terminal));
   });
   return ['Conditions', ...lines];
+}
+
+export function formatRestarts(
+  restarts: readonly Restart[] | undefined,
+  terminal: Terminal,
+): string[] {
+  if (restarts === undefined) return [];
+  if (restarts.length === 0) return ['No client is known to need a restart after a failover.'];
+  const lines = restarts.flatMap(each => hang('  - ', 4, wrap(describeRestart(each), 4, terminal)));
+  return ['To restart after a failover', ...lines];
 }
 
 /** Drops the milliseconds of each time in a text. */

@@ -24,6 +24,7 @@ import {
   formatAnswers,
   formatClusters,
   formatConditions,
+  formatRestarts,
   formatVerdict,
   inSeconds,
 } from './overview-text.ts';
@@ -56,6 +57,7 @@ export function formatStatus(status: Status, terminal: Terminal = {}, isVerbose 
     verdict ? formatVerdict(verdict, terminal) : [],
     overview ? formatClusters(overview, terminal) : [],
     formatConditions(conditions, terminal),
+    formatRestarts(status.restarts, terminal),
     formatRows([...rows, ...errorRows(status, isVerbose)], terminal),
   ]
     .filter(lines => lines.length > 0)

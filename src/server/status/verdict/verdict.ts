@@ -359,12 +359,10 @@ function blockedFault({ replica }: Status): Fault {
 
 /** Assesses replication that is keeping up. Whether that is good depends on the conditions. */
 function assessReplicating({ lag, destination, v2_keys }: Status): Assessment {
-  const { revision_state = 'high' } = destination;
   const detail = [
     `${capitalize(describeBacklog(lag))}.`,
     ...(v2_keys === undefined ? [] : ['Keys of the v2 API are not replicated.']),
     ...(destination.merged === true ? [MERGED] : []),
-    ...(revision_state === 'high' ? [] : [LOW_REVISION]),
   ].join(' ');
   const text = 'The destination is keeping up with the source';
   return { kind: 'fine', state: 'good', text, detail, despite: 'Replicating' };
@@ -417,9 +415,6 @@ const SEEDING = "Sending a snapshot of the source to the standby's members";
 
 const MERGED =
   'Keys that only the destination has are kept (--on-nonempty=merge), including any whose deletion at the source etcd-syncer missed.';
-
-const LOW_REVISION =
-  'Revisions differ between the clusters, so clients that remember one would need a restart after a failover: `etcd-syncer explain DEST_REVISION_LOW`.';
 
 const PHASE_TEXT = {
   starting: 'Starting',

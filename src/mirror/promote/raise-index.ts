@@ -1,0 +1,103 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { addRaftEntries, SMALL_INDEX_GAP } from '../../clusters/clients/tokens.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { failoverWith, storedOptions } from '../../server/promotion/options.ts';
+import { FINISH_REQUEST } from '../../server/promotion/queue.ts';
+import type { PromotionFacts, PromotionRequest } from '../../server/promotion/types.ts';
+import type { TokenStatus } from '../../server/restarts/types.ts';
+import {
+  askSource,
+  compareIssuers,
+  INDEX_SLACK,
+  type Issuer,
+  issuersFile,
+  readIssuer,
+  UNKNOWN_ISSUER,
+} from '../tokens/issuers.ts';
+import { unseenMargin } from './revisions.ts';
+
+const BATCH = 1_000;
+/** For logins at a source that still responds. */
+const MIN_MARGIN = 200;
+
+interface TokenPromotion {
+  readonly client: EtcdClient;
+  readonly sourceId: bigint;
+  /** True if the positions in `facts` are raft indexes. */
+  readonly isRaft: boolean;
+  readonly facts: PromotionFacts;
+  readonly request: PromotionRequest;
+  readonly onProgress: (done: number, total: number) => void;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Raises the standby's raft index past the source's simple tokens, and returns what is left. A dry run
+ * only compares. A failure costs restarts, so it does not fail the promotion.
+ */
+export async function raiseIndex(
+  context: Context,
+  promotion: TokenPromotion,
+): Promise<TokenStatus | undefined> {
+  const { client, facts, isRaft, request, signal } = promotion;
+  if (facts.hasRevisions === false) return undefined;
+  try {
+    const standby = await readIssuer(client, { isFresh: true });
+    if (standby.kind === 'none') return undefined;
+    const source = await findSource(context, promotion);
+    const tokens = compareIssuers(source, standby);
+    if (request.dryRun || tokens?.kind !== 'simple') return tokens;
+    const { index = 0 } = standby;
+    // Without the source's index, the service is assumed to have kept the standby's close to it.
+    const gap = (source.index ?? index) - index;
+    const margin = Math.max(MIN_MARGIN, unseenMargin(facts)) + (isRaft ? 0 : INDEX_SLACK);
+    const { bumpLimit } =
+      request === FINISH_REQUEST ? failoverWith(storedOptions(context.config)) : request;
+    const added = await pad(promotion, gap, gap + margin, bumpLimit);
+    return compareIssuers(source, { ...standby, index: index + added });
+  } catch (error) {
+    signal.throwIfAborted();
+    context.logger.warn(
+      { reason: errorText(error) },
+      "could not prepare the standby for the source's tokens",
+    );
+    return { kind: 'simple' };
+  }
+}
+
+async function findSource(
+  context: Context,
+  { sourceId, isRaft, facts, signal }: TokenPromotion,
+): Promise<Issuer> {
+  const stored = await issuersFile(context).load();
+  const known = stored?.sourceId === sourceId.toString(16) ? stored.source : UNKNOWN_ISSUER;
+  if (!isRaft) return (facts.isSourceAnswering && (await askSource(context, signal))) || known;
+  const { received, confirmed, sourceCommitted } = facts;
+  return {
+    ...known,
+    index: Math.max(received, confirmed, sourceCommitted, known.index ?? 0) || undefined,
+  };
+}
+
+/** Adds up to `wanted` entries, and returns how many. It gives up once `needed` is out of reach. */
+async function pad(
+  promotion: TokenPromotion,
+  needed: number,
+  wanted: number,
+  limitSeconds: number,
+): Promise<number> {
+  const { client, onProgress, signal } = promotion;
+  const startedMs = performance.now();
+  let done = 0;
+  while (done < wanted) {
+    onProgress(done, wanted);
+    const count = Math.min(BATCH, wanted - done);
+    await orAborted(addRaftEntries(client, count), signal);
+    done += count;
+    const projectedMs = (performance.now() - startedMs) * Math.max(1, needed / done);
+    if (done >= SMALL_INDEX_GAP && projectedMs > limitSeconds * 1_000) break;
+  }
+  return done;
+}

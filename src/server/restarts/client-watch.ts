@@ -1,0 +1,163 @@
+import { isDeepStrictEqual } from 'node:util';
+import * as z from 'zod';
+import { errorText } from '../../base/errors/errors.ts';
+import { createLogger } from '../../base/logger.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { startRepeating } from '../../base/util/pause.ts';
+import { APPLICATIONS } from '../../clusters/clients/leased-keys.ts';
+import { surveyClients, surveyMirroredClients } from '../../clusters/clients/survey.ts';
+import { readTokenKind, TOKEN_KINDS } from '../../clusters/clients/tokens.ts';
+import { PairAccess } from '../../clusters/primary/pair-access.ts';
+import type { Context } from '../../config/context.ts';
+import { keyFilterOf } from '../../config/key-filter.ts';
+import type { Config } from '../../config/options.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
+import { failoverWith } from '../promotion/options.ts';
+import { situationOf } from '../status/situation.ts';
+import type { Status } from '../status/status.ts';
+import { predictRestarts, revisionGapOf } from './facts.ts';
+import type { Clients } from './restarts.ts';
+import type { Restart } from './types.ts';
+
+const TICK_MS = 1_000;
+const INTERVAL_MS = 10_000;
+/** Lengthens the interval, so that a cluster with many leases gets ten requests per second on average. */
+const MS_PER_REQUEST = 100;
+/** A survey makes a bounded number of requests. */
+const TIMEOUT_MS = 60_000;
+
+const GROUPS = z.array(
+  z.object({ prefix: z.string().transform(text => text as ByteString), count: z.number() }),
+);
+const KNOWN = z.object({
+  clients: z.object({
+    registrations: GROUPS,
+    locks: GROUPS,
+    leaders: GROUPS,
+    applications: z.array(z.enum(APPLICATIONS)),
+    isKubernetes: z.boolean(),
+    isPartial: z.boolean(),
+    tokenKind: z.enum(TOKEN_KINDS),
+  }),
+  revisionGap: z.number().or(z.literal('high')),
+});
+
+interface Known {
+  readonly clients: Clients;
+  readonly revisionGap: number | 'high';
+}
+
+export const UNEXAMINED: Clients = {
+  registrations: [],
+  locks: [],
+  leaders: [],
+  applications: [],
+  isKubernetes: false,
+  isPartial: true,
+  tokenKind: 'none',
+};
+
+/** @param client of a mirror's standby, or of either cluster in replica mode */
+export async function readClients(
+  client: EtcdClient,
+  config: Config,
+): Promise<Clients & { readonly requests: number }> {
+  const filter = keyFilterOf(config);
+  const survey = await (config.mode === 'replica'
+    ? surveyClients(client, filter)
+    : surveyMirroredClients(client, filter, config.leaseTtlFloor));
+  return { ...survey, tokenKind: await readTokenKind(client) };
+}
+
+export function clientsFile({ config, logger }: Context): Evidence<Known> {
+  return evidenceFile<Known>(config.dataDir.evidence('clients'), KNOWN, logger);
+}
+
+interface Service {
+  readonly status: () => Status;
+  readonly currentConfig: () => Promise<Config>;
+}
+
+/** Surveys the primary's clients while it is up, and remembers them for the failover. */
+export class ClientWatch {
+  readonly #context: Context;
+  readonly #service: Service;
+  readonly #file: Evidence<Known>;
+  #known: Known | undefined;
+  #stage: string | undefined;
+  #access: PairAccess | undefined;
+  #dueMs = 0;
+
+  constructor(context: Context, service: Service) {
+    this.#context = context;
+    this.#service = service;
+    this.#file = clientsFile(context);
+  }
+
+  get clients(): Clients {
+    return this.#known?.clients ?? UNEXAMINED;
+  }
+
+  /** Returns undefined before the first survey, and unless this instance has a standby to promote. */
+  restartsIn(status: Status): readonly Restart[] | undefined {
+    const hasStandby = ['following', 'rehearsing', 'unconnected'].includes(situationOf(status));
+    if (this.#known === undefined || !hasStandby) return undefined;
+    const gap = revisionGapOf(status) ?? this.#known.revisionGap;
+    return predictRestarts(status, this.clients, gap, failoverWith(status.promotion_options));
+  }
+
+  async start(): Promise<AsyncDisposable> {
+    this.#known = await this.#file.load();
+    const polling = startRepeating(signal => this.#poll(signal).catch(this.#logFailure), TICK_MS);
+    return {
+      [Symbol.asyncDispose]: async () => {
+        await polling[Symbol.asyncDispose]();
+        this.#access?.[Symbol.dispose]();
+      },
+    };
+  }
+
+  async #poll(signal: AbortSignal): Promise<void> {
+    const status = this.#service.status();
+    if (stageOf(status) !== this.#stage) {
+      this.#access?.[Symbol.dispose]();
+      [this.#access, this.#stage, this.#dueMs] = [undefined, stageOf(status), 0];
+    }
+    if (this.#stage === undefined || performance.now() < this.#dueMs) return;
+    const { requests = 0, ...clients } = {
+      ...this.clients,
+      ...(await this.#survey(signal).catch(this.#logFailure)),
+    };
+    this.#dueMs = performance.now() + INTERVAL_MS + requests * MS_PER_REQUEST;
+    const known = { clients, revisionGap: revisionGapOf(status) ?? this.#known?.revisionGap ?? 0 };
+    if (signal.aborted || isDeepStrictEqual(known, this.#known)) return;
+    await this.#file.save(known);
+    this.#known = known;
+  }
+
+  async #survey(signal: AbortSignal): ReturnType<typeof readClients> {
+    const config = await this.#service.currentConfig();
+    // Replication logs the connection errors.
+    const logger = createLogger({ level: 'silent', format: 'json' });
+    this.#access ??= new PairAccess({ ...this.#context, config, logger });
+    // A replica's standby would forward the login, and each question about a lease.
+    const side = config.mode === 'replica' ? 'source' : 'destination';
+    return await this.#access.use(side, client => readClients(client, config), signal, TIMEOUT_MS);
+  }
+
+  readonly #logFailure = (error: unknown): undefined =>
+    void this.#context.logger.debug({ reason: errorText(error) }, 'could not survey the clients');
+}
+
+/** Names the direction while a survey makes sense. ZooKeeper's clients all have to be changed anyway. */
+function stageOf(status: Status): string | undefined {
+  const { source, phase, replicated_at, switchover, direction } = status;
+  const situation = situationOf(status);
+  const hasCopy =
+    phase === 'replicating' || (replicated_at !== undefined && phase === 'catching-up');
+  const isDue = situation === 'passive' || (situation === 'following' && hasCopy);
+  return isDue && source.kind !== 'zookeeper'
+    ? [switchover?.count, direction?.source].join()
+    : undefined;
+}

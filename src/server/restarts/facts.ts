@@ -1,0 +1,50 @@
+import type { Promotion } from '../promotion/queue.ts';
+import type { PromotionRequest, PromotionStatus } from '../promotion/types.ts';
+import type { Status } from '../status/status.ts';
+import { type Clients, findRestarts, fitsBumpLimit } from './restarts.ts';
+import type { MirrorOutcome, Restart } from './types.ts';
+
+/* Takes the facts for restarts.ts from a status or a promotion. Pure. */
+
+/** Returns the restarts that a failover with these options would need now. */
+export function predictRestarts(
+  { mode, tokens }: Status,
+  clients: Clients,
+  revisionGap: number | 'high',
+  request: PromotionRequest,
+): readonly Restart[] {
+  const mirror =
+    mode === 'replica' ? undefined : { revisions: predictRevisions(revisionGap, request), tokens };
+  return findRestarts({ clients, request, isFailover: true, isDone: false, mirror });
+}
+
+/** Returns how far a mirror's revision is below the source's, or undefined while that is unknown. */
+export function revisionGapOf({ destination, positions }: Status): number | 'high' | undefined {
+  if (destination.revision_state === 'high') return 'high';
+  return (
+    destination.revision_state && Math.max(0, positions.source_revision - destination.revision)
+  );
+}
+
+function predictRevisions(
+  gap: number | 'high',
+  request: PromotionRequest,
+): MirrorOutcome['revisions'] {
+  if (gap === 'high') return gap;
+  const isRaised =
+    request.bumpMargin !== undefined || (request.bumpLimit > 0 && fitsBumpLimit(gap, request));
+  return isRaised ? 'raised' : 'low';
+}
+
+/** Returns the promotion's status, with its restarts once clients can switch or a dry run has ended. */
+export function withRestarts(
+  status: PromotionStatus,
+  { request, mirror }: Pick<Promotion, 'request' | 'mirror'>,
+  clients: Clients,
+): PromotionStatus {
+  if (status.promoted_before || status.rehearsal || mirror === 'migration') return status;
+  const isDone = status.complete !== undefined;
+  if (!(isDone || (status.dry_run && status.step === 'done'))) return status;
+  const isFailover = request.acceptLoss && status.complete !== true;
+  return { ...status, restarts: findRestarts({ clients, request, isFailover, isDone, mirror }) };
+}

@@ -1,0 +1,203 @@
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { formatCount, formatSeconds } from '../../base/util/units.ts';
+import type { Application } from '../../clusters/clients/leased-keys.ts';
+import type { ClientSurvey } from '../../clusters/clients/survey.ts';
+import {
+  MAX_INDEX_GAP,
+  mayBeSimple,
+  PADDING_RATE,
+  SMALL_INDEX_GAP,
+  type TokenKind,
+} from '../../clusters/clients/tokens.ts';
+import { quote } from '../../etcd/wire/describe.ts';
+import type { PromotionRequest } from '../promotion/types.ts';
+import type { MirrorOutcome, Restart } from './types.ts';
+
+/* Decides which clients need a restart after a promotion (invariant 28), for `status` and `promote`. Pure. */
+
+/** A cautious figure for the requests per second that a standby takes during a promotion. */
+const ASSUMED_RATE = 2_000;
+const SHOWN_NAMES = 3;
+const NAME_CHARACTERS = 80;
+const USE_REPLICA = 'use --mode=replica';
+
+const SETTINGS: Readonly<Record<Application, string>> = {
+  'go-zero': "let both clusters' members advertise the gateway's address for go-zero",
+  Patroni: 'set use_proxies: true in Patroni',
+  Vault: 'set sync = "false" in Vault',
+};
+
+export interface Clients extends ClientSurvey {
+  readonly tokenKind: TokenKind;
+}
+
+export interface RestartFacts {
+  readonly clients: Clients;
+  readonly request: PromotionRequest;
+  /** False for a planned promotion, which loses no writes and follows no outage. */
+  readonly isFailover: boolean;
+  /** True once the promotion has done what it can. */
+  readonly isDone: boolean;
+  /** undefined in replica mode. */
+  readonly mirror: MirrorOutcome | undefined;
+}
+
+export function findRestarts(facts: RestartFacts): readonly Restart[] {
+  const rules = [proxies, watchers, revisions, tokens, locks, registrations, discovery, unexamined];
+  const found = rules.flatMap(rule => rule(facts) ?? []);
+  return facts.isDone ? found.map(({ remedy: _remedy, ...restart }) => restart) : found;
+}
+
+/** True if a promotion can be expected to make this many requests within --bump-limit. */
+export function fitsBumpLimit(requests: number, { bumpLimit }: PromotionRequest): boolean {
+  return requests <= Math.max(SMALL_INDEX_GAP, bumpLimit * ASSUMED_RATE);
+}
+
+function proxies(facts: RestartFacts): Restart | undefined {
+  const kind = 'proxies';
+  if (watchers(facts) ?? revisions(facts))
+    return {
+      kind,
+      clients: 'any grpc-proxy, before its clients',
+      reason: 'it would serve them an outdated list from its cache',
+    };
+  if (!mayBeSimple(facts.clients.tokenKind)) return undefined;
+  return {
+    kind,
+    clients: 'any grpc-proxy whose clients watch with a password, and then those clients',
+    reason: 'it resumes their watches with a token that only the old primary knows',
+  };
+}
+
+function watchers({ clients, request, isFailover, mirror }: RestartFacts): Restart | undefined {
+  // Kubernetes lists again. Low revisions affect every watcher, which the next rule says.
+  if ((clients.isKubernetes && clients.registrations.length === 0) || mirror?.revisions === 'low')
+    return undefined;
+  const affected = {
+    kind: 'watchers',
+    clients: "watchers that do not list again, such as etcd's gRPC resolver and jetcd",
+  } as const;
+  if (mirror?.revisions === 'high')
+    return {
+      ...affected,
+      reason: "the standby's history begins above their revisions",
+      remedy: clients.isKubernetes ? undefined : `${USE_REPLICA} with --skip-compaction`,
+    };
+  if (request.skipCompaction || !(mirror || isFailover)) return undefined;
+  return {
+    ...affected,
+    reason: "the promotion's compaction cancels their watches",
+    remedy: clients.isKubernetes ? undefined : 'set --skip-compaction',
+  };
+}
+
+function revisions({ request, isFailover, mirror }: RestartFacts): Restart | undefined {
+  const kind = 'revisions';
+  if (mirror?.revisions === 'low')
+    return {
+      kind,
+      code: 'DEST_REVISION_LOW',
+      clients: 'all clients that watch, or remember a revision',
+      reason: "the standby's revision cannot be raised far enough within --bump-limit",
+      remedy: `raise that limit, ${request.skipCompaction ? '' : 'run `etcd-syncer lift`, '}or ${USE_REPLICA}`,
+    };
+  if (mirror || !isFailover || !request.keepWatches || request.skipCompaction) return undefined;
+  return {
+    kind,
+    clients: 'clients that watch the standby',
+    reason: 'they may have seen lost writes',
+    remedy: 'remove --keep-watches',
+  };
+}
+
+function tokens({ request, isDone, mirror }: RestartFacts): Restart | undefined {
+  if (mirror?.tokens === undefined) return undefined;
+  if (mirror.tokens.kind === 'jwt')
+    return {
+      kind: 'tokens',
+      clients:
+        'older clients with a password, such as CoreDNS 1.8, if both clusters sign JWTs with one key',
+      reason: "the standby's auth revision differs, and that error does not make them log in again",
+      remedy: `give the standby a key of its own, or ${USE_REPLICA}`,
+    };
+  const affected = { kind: 'tokens', clients: 'clients that log in with a password' } as const;
+  const gap = mirror.tokens.index_gap;
+  if (gap === undefined)
+    return {
+      ...affected,
+      reason:
+        "their tokens hang if the standby's raft index is the lower one, which could not be checked",
+    };
+  if (isDone ? gap === 0 : fitsBumpLimit(gap, request)) return undefined;
+  const wait = `let etcd-syncer close the gap, which takes at least ${formatSeconds(gap / PADDING_RATE)}`;
+  return {
+    ...affected,
+    reason: `their tokens hang, because the standby's raft index is ${formatCount(gap)} too low`,
+    remedy: `${gap <= MAX_INDEX_GAP ? `${wait}, ` : ''}run the standby with JWTs, or ${USE_REPLICA}`,
+  };
+}
+
+function locks({ clients, mirror }: RestartFacts): Restart | undefined {
+  if (mirror === undefined) return undefined;
+  const { lockKey } = mirror;
+  const names: string[] = clients.locks.map(({ prefix }) => prefix);
+  if (lockKey !== undefined && !names.some(prefix => lockKey.startsWith(prefix)))
+    names.push(lockKey);
+  if (names.length === 0) return undefined;
+  return {
+    kind: 'locks',
+    clients: `holders and waiters of locks and elections (${listNames(names)})`,
+    reason:
+      'a mirror does not keep their order, so two could hold one lock unless all stop before any switches',
+    remedy: USE_REPLICA,
+  };
+}
+
+function registrations({ clients, request, isFailover }: RestartFacts): Restart | undefined {
+  if (!isFailover) return undefined;
+  const graced = (request.leaseGracePrefixes ?? []).map(utf8ToByteString);
+  // A narrower prefix shows that the operator has chosen among the group's keys.
+  const hasGrace = (prefix: string): boolean =>
+    request.leaseGrace > 0 &&
+    (graced.length === 0 ||
+      graced.some(each => prefix.startsWith(each) || each.startsWith(prefix)));
+  const names = clients.registrations
+    .map(({ prefix }) => prefix)
+    .filter(prefix => !hasGrace(prefix));
+  if (names.length === 0) return undefined;
+  return {
+    kind: 'registrations',
+    clients: `providers that do not register again by themselves (${listNames(names)})`,
+    reason: 'their leases can expire before they have reconnected',
+    remedy: `${request.leaseGrace > 0 ? '' : 'set --lease-grace, and '}list them in --lease-grace-prefix`,
+  };
+}
+
+function discovery({ clients: { applications } }: RestartFacts): Restart | undefined {
+  if (applications.length === 0) return undefined;
+  return {
+    kind: 'discovery',
+    clients: `${applications.join(', ')}, unless set up to stay at one address`,
+    reason: "clients that discover the members keep using the old primary's",
+    remedy: applications.map(name => SETTINGS[name]).join('; '),
+  };
+}
+
+function unexamined({ clients, request, isFailover, mirror }: RestartFacts): Restart | undefined {
+  const lacksGrace = isFailover && (request.leaseGrace === 0 || request.leaseGracePrefixes?.length);
+  if (!(clients.isPartial && (mirror || lacksGrace))) return undefined;
+  return {
+    kind: 'unknown',
+    clients: 'possibly other owners of leases',
+    reason: 'not every lease has been examined',
+  };
+}
+
+/** A backtick would make a key's name look like a command. */
+function listNames(names: readonly string[]): string {
+  const shown = names
+    .slice(0, SHOWN_NAMES)
+    .map(name => quote(name.slice(0, NAME_CHARACTERS)).replaceAll('`', '\\x60'));
+  const more = names.length - shown.length;
+  return shown.join(', ') + (more > 0 ? ` and ${formatCount(more)} more` : '');
+}

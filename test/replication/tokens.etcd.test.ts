@@ -1,0 +1,169 @@
+// @module-tag ci
+import { rm } from 'node:fs/promises';
+import { expect, test } from 'vitest';
+import { inParallel } from '../../src/base/util/in-parallel.ts';
+import type { Restart } from '../../src/server/restarts/types.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { longTest } from '../kit/long.ts';
+import { until } from '../kit/until.ts';
+import { REHEARSE, revisionOf, run, startPair, UNDO } from './rehearsal-kit.ts';
+
+const PASSWORD = 'root-password';
+const FAIL_OVER = ['promote', '--accept-loss', '--leases-in-background'];
+const REPLICA = '--mode=replica';
+
+type Pair = Awaited<ReturnType<typeof startPair>>;
+
+async function post(
+  cluster: EtcdCluster,
+  path: string,
+  body: object,
+  token?: string,
+): Promise<Record<string, string>> {
+  const response = await fetch(`${cluster.endpoints[0]}/v3/${path}`, {
+    method: 'POST',
+    headers: token === undefined ? {} : { authorization: token },
+    body: JSON.stringify(body),
+    signal: AbortSignal.timeout(30_000),
+  });
+  return (await response.json()) as Record<string, string>;
+}
+
+/** Adds raft entries without revisions, and then returns a new token. */
+async function logIn(cluster: EtcdCluster, entries = 0): Promise<string> {
+  const { token = '' } = await post(cluster, 'auth/authenticate', {
+    name: 'root',
+    password: PASSWORD,
+  });
+  if (entries === 0) return token;
+  await inParallel(Array.from({ length: entries }), 16, async () => {
+    await post(cluster, 'kv/deleterange', { key: btoa('none') }, token);
+  });
+  return await logIn(cluster);
+}
+
+async function expectRejected(cluster: EtcdCluster, token: string): Promise<void> {
+  const { message } = await post(cluster, 'kv/range', { key: btoa('a') }, token);
+  expect(message).toContain('invalid auth token');
+}
+
+async function untilLevel({ standby }: Pair, token: string): Promise<void> {
+  const indexOf = (each: string): number => Number(each.split('.')[1]);
+  const own = await logIn(standby);
+  await until(async () => {
+    const { raftIndex } = await post(standby, 'maintenance/status', {}, own);
+    return Number(raftIndex) >= indexOf(token) - 1_000;
+  }, 'the padding');
+}
+
+/** The source has auth, a lock and a registration. */
+async function start(flag: string): Promise<Pair> {
+  const logins = (flag === REPLICA ? ['source'] : ['source', 'dest']).map(
+    side => `--${side}-user=root:${PASSWORD}`,
+  );
+  const pair = await startPair([flag, ...logins]);
+  const { source, standby, syncer } = pair;
+  for (const ID of [0xabc, 1234]) await post(source, 'lease/grant', { ID, TTL: 600 });
+  await post(source, 'lock/lock', { name: btoa('jobs'), lease: 0xabc });
+  await post(source, 'kv/put', { key: btoa('shop.rpc/1234'), lease: 1234 });
+  await run(
+    source,
+    `user add root:${PASSWORD}`,
+    'role add root',
+    'user grant-role root root',
+    'auth enable',
+  );
+  source.ctlFlags = standby.ctlFlags = [`--user=root:${PASSWORD}`];
+  syncer.start();
+  await syncer.until(({ restarts }) => restarts !== undefined);
+  return pair;
+}
+
+function kindsIn({
+  restarts,
+}: {
+  readonly restarts?: readonly Restart[] | undefined;
+}): string | undefined {
+  return restarts?.map(({ kind }) => kind).join(' ');
+}
+
+async function promote(pair: Pair, args: readonly string[]): Promise<string | undefined> {
+  const program = pair.start([...args, '--json']);
+  expect(await program.exited(), program.stdout + program.stderr).toBe(0);
+  return kindsIn(JSON.parse(program.stdout));
+}
+
+const IN_MIRROR = 'proxies watchers locks registrations discovery';
+const IN_REPLICA = 'proxies watchers registrations discovery';
+
+async function failOverWithLostEntries(flag: string, expected: string): Promise<void> {
+  await using pair = await start(flag);
+  const { source, standby, syncer } = pair;
+  const revision = await revisionOf(standby);
+  await untilLevel(pair, await logIn(source, 2_000));
+  expect(await revisionOf(standby)).toBeLessThan(revision + 500);
+  await syncer.kill('SIGTERM');
+  const token = await logIn(source, 300);
+  await source.members[0]?.stop('SIGKILL');
+  syncer.start();
+  await syncer.until(status => kindsIn(status) === expected);
+  expect(await promote(pair, FAIL_OVER)).toBe(expected);
+  await expectRejected(standby, token);
+}
+
+test('a failover needs the predicted restarts, and a token from lost entries does not hang', () =>
+  failOverWithLostEntries('--source=raft', IN_MIRROR));
+longTest('the same holds for a watch source', () =>
+  failOverWithLostEntries('--source=watch', IN_MIRROR),
+);
+longTest('the same holds in replica mode', () => failOverWithLostEntries(REPLICA, IN_REPLICA));
+
+for (const [flag, expected] of [
+  ['--source=raft', IN_MIRROR],
+  ['--source=watch', 'proxies watchers tokens locks registrations discovery'],
+  [REPLICA, IN_REPLICA],
+] as const) {
+  longTest(`--standby-only prepares for tokens and names the restarts, with ${flag}`, async () => {
+    await using pair = await start(flag);
+    const { source, standby, syncer } = pair;
+    await untilLevel(pair, await logIn(source, 2_000));
+    await syncer.kill();
+    await rm(syncer.dataDir, { recursive: true });
+    const token = await logIn(source, 300);
+    await source.members[0]?.stop('SIGKILL');
+    expect(await promote(pair, [...FAIL_OVER, '--standby-only'])).toBe(expected);
+    await expectRejected(standby, token);
+  });
+}
+
+for (const flag of ['--source=raft', '--source=watch']) {
+  longTest(
+    `tokens follow a rehearsal, a promotion and the way back, with ${flag}`,
+    async () => {
+      await using pair = await start(flag);
+      const { source, standby, syncer, command } = pair;
+      const planned = ['promote', '--leases-in-background'];
+      await run(source, 'lease revoke abc', 'lease revoke 4d2');
+      const tested = await logIn(source, 700);
+      await command(REHEARSE);
+      await expectRejected(standby, tested);
+      expect(await command(UNDO)).toContain(
+        'restart the clients that have logged in at the standby',
+      );
+      await syncer.caughtUp();
+      expect(await command([...planned, '--dry-run'])).toMatch(
+        /restart: any grpc-proxy.*\n.*restart: watchers/,
+      );
+      await command(planned);
+      await expectRejected(standby, await logIn(source, 1_500));
+      const returning = await logIn(standby, 900);
+      await command(['failback', '--yes']);
+      await syncer.until(
+        ({ direction, phase }) => direction?.reversed === true && phase === 'replicating',
+      );
+      expect(await promote(pair, planned)).not.toContain('tokens');
+      await expectRejected(source, returning);
+    },
+    300_000,
+  );
+}

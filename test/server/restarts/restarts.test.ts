@@ -1,0 +1,93 @@
+import { expect, test } from 'vitest';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { failoverWith } from '../../../src/server/promotion/options.ts';
+import type { PromotionRequest } from '../../../src/server/promotion/types.ts';
+import { UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
+import { type Clients, findRestarts } from '../../../src/server/restarts/restarts.ts';
+import type { MirrorOutcome, Restart } from '../../../src/server/restarts/types.ts';
+
+interface Case {
+  readonly clients?: Partial<Clients>;
+  readonly request?: Partial<PromotionRequest>;
+  readonly mirror?: Partial<MirrorOutcome>;
+  readonly isFailover?: boolean;
+  readonly isDone?: boolean;
+}
+
+/** By default, a replica's failover with --skip-compaction. */
+function find({
+  clients,
+  request,
+  mirror,
+  isFailover = true,
+  isDone = false,
+}: Case): readonly Restart[] {
+  return findRestarts({
+    clients: { ...UNEXAMINED, isPartial: false, ...clients },
+    request: { ...failoverWith({}), skipCompaction: true, ...request },
+    mirror: mirror && { revisions: 'raised', tokens: undefined, ...mirror },
+    isFailover,
+    isDone,
+  });
+}
+
+const groups = (...prefixes: string[]) =>
+  prefixes.map(prefix => ({ prefix: prefix as ByteString, count: 1 }));
+const gap = (index_gap: number) => ({ tokens: { kind: 'simple', index_gap } }) as const;
+const compacting = { skipCompaction: false };
+const registry = { registrations: groups('a/', 'b/') };
+
+test.each<[string, Case, string]>([
+  ['a compaction', { request: compacting }, 'proxies watchers'],
+  [
+    "a replica's planned promotion",
+    { request: compacting, clients: registry, isFailover: false },
+    '',
+  ],
+  [
+    "a mirror's planned promotion",
+    { request: compacting, mirror: {}, isFailover: false },
+    'proxies watchers',
+  ],
+  ['Kubernetes', { request: compacting, clients: { isKubernetes: true } }, ''],
+  ['kept watches', { request: { ...compacting, keepWatches: true } }, 'proxies watchers revisions'],
+  ['a lifted mirror', { mirror: { revisions: 'high' } }, 'proxies watchers'],
+  ['low revisions', { mirror: { revisions: 'low' } }, 'proxies revisions'],
+  ['simple tokens behind a proxy', { clients: { tokenKind: 'simple' } }, 'proxies'],
+  ['a gap that the promotion closes', { mirror: gap(9_000) }, ''],
+  ['a wide gap', { mirror: gap(90_000) }, 'tokens'],
+  ['a wide gap with enough time', { mirror: gap(90_000), request: { bumpLimit: 60 } }, ''],
+  ['a gap that is left', { mirror: gap(1), isDone: true }, 'tokens'],
+  ['an unknown gap', { mirror: { tokens: { kind: 'simple' } } }, 'tokens'],
+  ['JWTs of another auth revision', { mirror: { tokens: { kind: 'jwt' } } }, 'tokens'],
+  ['locks in a replica', { clients: { locks: groups('l/') } }, ''],
+  ['locks in a mirror', { clients: { locks: groups('l/') }, mirror: {} }, 'locks'],
+  ['a lock that the survey missed', { mirror: { lockKey: 'l/abc' } }, 'locks'],
+  ['leader keys', { clients: { leaders: groups('l/') }, mirror: {} }, ''],
+  ['no grace', { clients: registry }, 'registrations'],
+  ['a grace', { clients: registry, request: { leaseGrace: 150 } }, ''],
+  [
+    'a grace for some',
+    { clients: registry, request: { leaseGrace: 150, leaseGracePrefixes: ['a/'] } },
+    'registrations',
+  ],
+  ['Vault', { clients: { applications: ['Vault'] } }, 'discovery'],
+  ['a partial survey', { clients: { isPartial: true } }, 'unknown'],
+])('names the restarts for %s', (_, given, kinds) => {
+  expect(
+    find(given)
+      .map(({ kind }) => kind)
+      .join(' '),
+  ).toBe(kinds);
+});
+
+test('offers only the remedies that can still work', () => {
+  expect(find({ mirror: gap(1e6) })[0]?.remedy).toContain('takes at least 16.7 min');
+  expect(find({ mirror: gap(1e9) })[0]?.remedy).not.toContain('close the gap');
+  expect(find({ mirror: gap(1e6), isDone: true })[0]).not.toHaveProperty('remedy');
+});
+
+test('shows a few names, as plain text', () => {
+  const [restart] = find({ clients: { registrations: groups('`rm`\n', 'b', 'c', 'd') } });
+  expect(restart?.clients).toContain('("\\x60rm\\x60\\x0a", "b", "c" and 1 more)');
+});
