@@ -80,7 +80,8 @@ export async function initialized(sample: Sample): Promise<void> {
   await fillSource(sample);
   const byName = source.clientUrl.replace('127.0.0.1', 'localhost');
   const flags = sample.runFlags().map(flag => flag.replace(source.clientUrl, byName));
-  await sample.output(['init', ...flags]);
+  // A replica's own --mode comes later, and wins.
+  await sample.output(['init', '--mode=mirror', ...flags]);
   const interrupt = new AbortController();
   const service = sample.command(['run', `--config=${INIT_FILE}`], interrupt.signal);
   await sample.untilReplicating(sample.operatorFlags());

@@ -22,8 +22,19 @@ export interface Reach {
 export function chooseEndpoints(
   side: Side,
   named: readonly string[],
-  { members, answering = [] }: Reach,
+  cluster: Reach,
+  other: Reach,
 ): { readonly endpoints: readonly string[]; readonly note?: string } {
+  const { answering = [] } = cluster;
+  const shared = sharedUrls([...cluster.members, ...other.members]);
+  const members = cluster.members.map(({ clientUrls }) => ({
+    clientUrls: clientUrls.filter(url => !shared.includes(url)),
+  }));
+  const moving = shared.filter(url => hasUrl(named, url));
+  if (moving.length > 0) {
+    const note = `Warning: several members advertise ${moving.join()}. If that is a gateway or a load balancer, name the members' own addresses instead, or a failback will not work.`;
+    return { endpoints: named, note };
+  }
   const unnamed = members.filter(member => !isNamed(member, named));
   const usable = unnamed.map(({ clientUrls }) =>
     clientUrls.filter(url => isUsableBeside(named, url)),
@@ -40,6 +51,12 @@ export function chooseEndpoints(
   }
   const note = `Warning: no member advertises ${named.join()}. If you will switch that address to the standby, name one that stays with this cluster, or a failback will not work.`;
   return { endpoints: named, note };
+}
+
+/** Members advertise a gateway's address to keep clients that discover them from bypassing it. */
+function sharedUrls(members: Reach['members']): string[] {
+  const urls = members.flatMap(({ clientUrls }) => [...new Set(clientUrls)]);
+  return [...new Set(urls.filter((url, i) => urls.indexOf(url) < i))];
 }
 
 /** Returns the members' URLs that could replace the named ones; none if a member is named already. */

@@ -30,6 +30,8 @@ export interface InitOptions {
   readonly logger: Logger;
   /** Rejects what `run` would, before the file is written. */
   readonly validate: (loaded: LoadedConfig) => void;
+  /** Runs `preflight`, and returns the first thing that would keep replication from starting. */
+  readonly findFault: (config: Config) => Promise<string | undefined>;
 }
 
 export type Outcome =
@@ -70,8 +72,8 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   const dest = await surveyDestination(context, source);
   const host = await surveyHost(out, config, given, source, dest);
   const facts = { given, config, source, dest, host, identities };
-  const chosen = plan(facts);
-  const all: Settings = Object.assign({}, ...chosen.choices.map(choice => choice.settings));
+  const chosen = await findWorkingPlan(facts, options);
+  const all = settingsOf(chosen);
   options.validate(loadSettings(all, environment));
   files.write(out, configText(chosen.choices));
   const hasDropIn =
@@ -79,6 +81,31 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
     shareWithService({ out, dropIn: DROP_IN }, all, Object.values(identities), files);
   files.keep();
   return { kind: 'written', facts, plan: chosen, dropIn: hasDropIn ? DROP_IN : undefined };
+}
+
+/** A fault that both modes have does not count against replica mode. */
+async function findWorkingPlan(facts: Facts, options: InitOptions): Promise<Plan> {
+  const preferred = plan(facts);
+  const replicaFailure = preferred.isTentative ? await tryPlan(facts, options) : undefined;
+  if (replicaFailure === undefined) return preferred;
+  const forMirror = { ...facts, replicaFailure };
+  return (await tryPlan(forMirror, options)) === undefined ? plan(forMirror) : preferred;
+}
+
+/** Returns why the plan for these facts would not work. */
+async function tryPlan(facts: Facts, options: InitOptions): Promise<string | undefined> {
+  try {
+    const loaded = loadSettings(settingsOf(plan(facts)), options.environment);
+    options.validate(loaded);
+    return await options.findFault(loaded.config);
+  } catch (error) {
+    if (error instanceof SyncerError && error.code !== 'INTERRUPTED') return error.message;
+    throw error;
+  }
+}
+
+function settingsOf({ choices }: Plan): Settings {
+  return Object.assign({}, ...choices.map(choice => choice.settings));
 }
 
 /** For etcd-syncer.yaml, this is etcd-syncer.credentials. */

@@ -2,11 +2,14 @@ import { isIPv6 } from 'node:net';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Configuration } from '../base/model/configuration.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
+import type { ClientSurvey } from '../clusters/clients/survey.ts';
+import type { TokenKind } from '../clusters/clients/tokens.ts';
 import type { Side } from '../config/load.ts';
-import { type Config, environmentName } from '../config/options.ts';
+import { type Config, environmentName, OPTIONS, type OptionName } from '../config/options.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { requireCompatibleVersions } from '../replica/cluster/versions.ts';
+import { choosePromotion, mirrorCosts } from './applications.ts';
 import type { Identity } from './certificates.ts';
 import { usualPeerHost } from '../replica/membership/locate-standby.ts';
 import { chooseEndpoints, isLoopback, isSecure, type Reach } from './endpoints.ts';
@@ -16,6 +19,7 @@ import { missingPki, missingUser, type Settings, SIDE_NAMES, SIDES } from './req
 
 export interface Contents {
   readonly version: string;
+  readonly revision: number;
   readonly wasWritten: boolean;
   readonly hasKeys: boolean;
   readonly isKubernetes: boolean;
@@ -30,6 +34,11 @@ export interface Cluster extends Reach {
   readonly hasAuth: boolean;
   /** Unknown without the root role. */
   readonly contents?: Contents | undefined;
+}
+
+export interface Source extends Cluster {
+  /** What its clients do; undefined if that could not be read. */
+  readonly usage?: (ClientSurvey & { readonly tokens: TokenKind }) | undefined;
 }
 
 export interface Destination extends Cluster {
@@ -53,11 +62,13 @@ export interface Facts {
   readonly given: Settings;
   /** The same, parsed and with the defaults. */
   readonly config: Config;
-  readonly source: Cluster;
+  readonly source: Source;
   readonly dest: Destination;
   readonly host: Host;
   /** The files made for each cluster that has a PKI folder. */
   readonly identities: Readonly<Partial<Record<Side, Identity>>>;
+  /** Why a plan for replica mode has failed its checks. */
+  readonly replicaFailure?: string;
 }
 
 /** Related settings, and the reason for them. It may explain why there are none. */
@@ -70,17 +81,23 @@ export interface Plan {
   /** The reasons for the main choices. */
   readonly summary: readonly string[];
   readonly choices: readonly Choice[];
+  /** True if replica mode was only preferred, so that a mirror will do if it fails its checks. */
+  readonly isTentative: boolean;
 }
 
 /** The default --virtual-member-ports suffice for clusters of this size. */
 const DEFAULT_MAX_MEMBERS = 5;
+const REPLICA_COST =
+  'The standby is dedicated, and serves only serializable reads while etcd-syncer or the source is down.';
 const SWAPPED = 'check that --source-endpoints and --dest-endpoints are not swapped';
 
 /** Throws if the clusters cannot be paired as given, or MissingInput. */
 export function plan(facts: Facts): Plan {
   refuseWrongPair(facts);
-  const [configuration, reason] = chooseConfiguration(facts);
+  const [configuration, why] = chooseConfiguration(facts);
   const isReplica = configuration === 'replica';
+  const costs = isReplica ? [] : mirrorCosts(facts.source);
+  const reason = costs.length === 0 ? why : `${why} The cost at a failover: ${costs.join('; ')}.`;
   if (!isReplica) refuseForeignKeys(facts);
   const hasLearner = configuration !== 'watch';
   const settings = {
@@ -88,8 +105,10 @@ export function plan(facts: Facts): Plan {
     mode: isReplica ? 'replica' : 'mirror',
   };
   const main = [{ reason, settings }, ...SIDES.map(side => describeCluster(side, facts))];
+  const promotion = choosePromotion(facts, isReplica);
   const choices = [
     ...main,
+    ...promotion,
     ...(isReplica
       ? chooseStandbyPeers(facts)
       : [...chooseDestinationLogin(facts), ...chooseLimits(facts)]),
@@ -98,7 +117,13 @@ export function plan(facts: Facts): Plan {
     chooseChecks(facts, isReplica),
     ...chooseProcess(facts),
   ];
-  return { summary: main.map(each => each.reason), choices: withGiven(choices, facts.given) };
+  const { given, source, dest } = facts;
+  const isRequired = given.mode !== undefined || dest.isStandby || source.contents?.isKubernetes;
+  return {
+    summary: [...main, ...promotion].map(each => each.reason),
+    choices: withGiven(choices, given),
+    isTentative: isReplica && !isRequired,
+  };
 }
 
 /** The choices start from what was given for these, and take precedence. */
@@ -160,7 +185,7 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   if (config.source === 'watch' && config.mode === 'replica')
     throw new SyncerError('CONFIG_INVALID', '--mode=replica needs --source=raft');
   if (config.source === 'watch') return ['watch', 'A watch in mirror mode, as requested.'];
-  if (config.mode === 'replica') return ['replica', 'Replica mode, as requested.'];
+  if (config.mode === 'replica') return ['replica', `Replica mode, as requested. ${REPLICA_COST}`];
   if (dest.isStandby) {
     if (given.mode === undefined)
       return ['replica', 'Replica mode, because the destination already is such a standby.'];
@@ -172,21 +197,35 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   if (noLearner !== undefined)
     return ['watch', `A watch instead of a learner, because ${noLearner}.`];
   if (given.mode !== undefined) return ['raft', 'Mirror mode, as requested.'];
-  if (!source.contents?.isKubernetes) {
+  const costs = mirrorCosts(source);
+  if (costs.length === 0) {
     const reason =
-      'Mirror mode, which suits most data. If clients rely on revisions, as locks do, see docs/choosing.md.';
-    return ['raft', reason];
+      'Mirror mode, because the source has no locks, registrations, simple tokens or high revision. If it will get them, see docs/choosing.md.';
+    return ['raft', source.usage === undefined ? 'Mirror mode, which suits most data.' : reason];
   }
-  const noReplica = findReplicaObstacle(facts);
-  return noReplica === undefined
-    ? [
-        'replica',
-        "Replica mode, because Kubernetes' data needs the same revisions in both clusters.",
-      ]
-    : [
-        'raft',
-        `Mirror mode, because ${noReplica}. Kubernetes then needs a standby with a high revision: see docs/kubernetes.md.`,
-      ];
+  const isKubernetes = source.contents?.isKubernetes === true;
+  const noReplica =
+    findReplicaObstacle(facts) ?? (isKubernetes ? undefined : findReasonToMirror(facts));
+  if (noReplica !== undefined) return ['raft', `Mirror mode, because ${noReplica}.`];
+  const need = isKubernetes
+    ? "Kubernetes' data needs the same revisions in both clusters"
+    : `at a mirror's failover ${costs.join('; ')}`;
+  return ['replica', `Replica mode, because ${need}. ${REPLICA_COST}`];
+}
+
+/** Only Kubernetes justifies asking for more than a mirror needs, or ignoring a given option. */
+function findReasonToMirror(facts: Facts): string | undefined {
+  const { given, source, dest, replicaFailure } = facts;
+  const ignored = (Object.keys(given) as OptionName[])
+    .map(name => OPTIONS[name])
+    .find(
+      ({ appliesTo, fixedIn }) =>
+        appliesTo.includes('raft') && !appliesTo.includes('replica') && !fixedIn?.replica,
+    );
+  if (ignored !== undefined) return `--${ignored.flag} does not apply in replica mode`;
+  if (lacksStandbyCertificate(facts)) return 'replica mode needs --dest-pki';
+  if (dest.hasAuth && !source.hasAuth) return "replica mode would turn off the destination's auth";
+  return replicaFailure && `replica mode fails a check (${replicaFailure})`;
 }
 
 function findLearnerObstacle({ source, config }: Facts): string | undefined {
@@ -239,7 +278,12 @@ function describeCluster(side: Side, facts: Facts): Choice {
   const { clusterId, contents } = facts[side];
   const { ca, cert, key } = identities[side] ?? {};
   const named = config[`${side}Endpoints`];
-  const { endpoints, note } = chooseEndpoints(side, named, facts[side]);
+  const { endpoints, note } = chooseEndpoints(
+    side,
+    named,
+    facts[side],
+    facts[side === 'source' ? 'dest' : 'source'],
+  );
   const version = contents === undefined ? '' : `, etcd ${contents.version}`;
   const user = given[`${side}User`];
   const passwordFile = given[`${side}PasswordFile`];
@@ -292,9 +336,7 @@ function chooseLearner(facts: Facts, isReplica: boolean): Choice[] {
       "the source's peer ports use TLS",
       'set --peer-trusted-ca-file, --peer-cert-file and --peer-key-file, or --source=watch',
     );
-  // Without files of its own, the standby is taken to share the source's CA.
-  const sharesCa = hasPeerTls(source) && config.destCacert === config.sourceCacert;
-  if (isReplica && hasPeerTls(dest) && !(standby ?? config.standbyPeerTrustedCaFile ?? sharesCa))
+  if (isReplica && lacksStandbyCertificate(facts))
     throw missingPki(
       'dest',
       "the destination's peer ports use TLS",
@@ -318,6 +360,12 @@ function chooseLearner(facts: Facts, isReplica: boolean): Choice[] {
     });
   }
   return choices;
+}
+
+/** Without files of its own, the standby is taken to share the source's CA. */
+function lacksStandbyCertificate({ config, source, dest, identities }: Facts): boolean {
+  const sharesCa = hasPeerTls(source) && config.destCacert === config.sourceCacert;
+  return hasPeerTls(dest) && !(identities.dest ?? config.standbyPeerTrustedCaFile ?? sharesCa);
 }
 
 function chooseAddress(facts: Facts, isReplica: boolean, scheme: string): Choice {

@@ -2,9 +2,12 @@ import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import { FROM_KEY } from '../base/model/ranges.ts';
+import { surveyClients } from '../clusters/clients/survey.ts';
+import { readTokenKind } from '../clusters/clients/tokens.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import { KUBERNETES_PREFIX } from '../clusters/kubernetes.ts';
 import type { Context } from '../config/context.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
 import type { Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
@@ -20,14 +23,31 @@ import { checkDestinationContents } from '../mirror/preflight/destination.ts';
 import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
 import { urlsBehind } from './endpoints.ts';
-import type { Cluster, Contents, Destination } from './plan.ts';
+import type { Cluster, Contents, Destination, Source } from './plan.ts';
 import { missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 /* Reads the facts that plan.ts decides from, through the client ports. */
 
-export async function surveySource(context: Context): Promise<Cluster> {
-  const cluster = await withClient('source', context, surveyCluster);
+export async function surveySource(context: Context): Promise<Source> {
+  const cluster = await withClient('source', context, async client => {
+    const found = await surveyCluster(client);
+    return found.isStandby ? found : { ...found, usage: await readUsage(client, context) };
+  });
   return { ...cluster, answering: await findAnswering(context, cluster) };
+}
+
+/** A pair works without this, so a failure only leaves the choices to the operator. */
+async function readUsage(
+  client: EtcdClient,
+  { config, logger }: Context,
+): Promise<Source['usage']> {
+  try {
+    const survey = await surveyClients(client, keyFilterOf(config));
+    return { ...survey, tokens: await readTokenKind(client) };
+  } catch (error) {
+    logger.error({ reason: errorText(error) }, "could not survey the source's clients");
+    return undefined;
+  }
 }
 
 /** The members' own URLs may be out of reach, or belong to another cluster on this host's network. */
@@ -85,9 +105,11 @@ async function surveyCluster(client: EtcdClient): Promise<Cluster> {
 }
 
 async function read(client: EtcdClient): Promise<Contents> {
+  const { revision } = await readHeader(client, FROM_KEY);
   return {
     version: (await client.status()).version,
-    wasWritten: (await readHeader(client, FROM_KEY)).revision > EMPTY_REVISION,
+    revision,
+    wasWritten: revision > EMPTY_REVISION,
     hasKeys: await hasKeysUnder(client, '' as ByteString),
     isKubernetes: await hasKeysUnder(client, KUBERNETES_PREFIX),
     manager: await detectManager(client),

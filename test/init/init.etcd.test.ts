@@ -10,7 +10,7 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
 import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
@@ -18,6 +18,7 @@ import { createKubeadmFolder } from '../kit/etcd-pki.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { longTest } from '../kit/long.ts';
 import { servicesUnder } from '../kit/main-file.ts';
+import { freePort } from '../kit/ports.ts';
 import { Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
@@ -63,6 +64,7 @@ async function setUp({ hasPki = false, destination = {} as Extra } = {}) {
     source,
     dest,
     endpoints,
+    start,
     exec,
     text,
     written: (): Record<string, unknown> => parse(text()),
@@ -139,7 +141,7 @@ describe.each([
       const site = await setUp({ hasPki: true });
       await site.source.etcdctl(['put', key, 'value']);
       await enableAuth(site.source);
-      const flags = [...PKI, '--issue-certificates'];
+      const flags = [...PKI, '--issue-certificates', `--mode=${mode}`];
       expect(await site.init(...flags)).toEqual({
         code: 2,
         output: expect.stringContaining('set --source-user'),
@@ -154,9 +156,22 @@ describe.each([
       expect(result.output + site.text()).not.toContain('horse');
       expect(statSync(String(site.written()['source-password-file'])).mode & 0o777).toBe(0o600);
       site.dest.ctlFlags = [...site.dest.ctlFlags, '--user=root', `--password=${PASSWORD}`];
-      await site.expectReplication(result, async () =>
-        (await site.dest.etcdctl(['auth', 'status'])).includes('true'),
-      );
+      const login = result.output.match(/^ {2}(\(| etcdctl).*/gm) ?? [];
+      const env = { PATH: `${dirname(programs.etcdctl)}:${process.env.PATH}` };
+      await runCommand('sh', ['-ec', login.join('\n')], { env });
+      const [, command = ''] = /^ {2}etcd-syncer (gateway .*)/m.exec(result.output) ?? [];
+      const metrics = `127.0.0.1:${await freePort()}`;
+      const ports = [`--listen-addr=127.0.0.1:${await freePort()}`, `--metrics-addr=${metrics}`];
+      await using _gateway = site.start([...command.split(' '), ...ports]);
+      await site.expectReplication(result, async () => {
+        expect(await site.dest.etcdctl(['auth', 'status'])).toContain('true');
+        expect(await site.dest.etcdctl(['role', 'get', 'etcd-syncer-gateway'])).toContain(
+          '__etcd_syncer__/',
+        );
+        const status = await (await fetch(`http://${metrics}/status`)).json();
+        expect(status).toMatchObject({ gateway: { serving: 'source' } });
+        return true;
+      });
     },
   );
 });
@@ -307,4 +322,19 @@ longTest("replaces a load balancer's address with the source's own", async () =>
   ]);
   expect(output).toContain(`own URLs replace ${balancer.url}`);
   expect(written()['source-endpoints']).toEqual(source.endpoints);
+});
+
+longTest('a registry gets replica mode, unless the destination has something to lose', async () => {
+  const site = await setUp();
+  const [, lease] = (await site.source.etcdctl(['lease', 'grant', '600'])).split(' ');
+  await site.source.etcdctl(['put', '/services/cart/1', 'address', `--lease=${lease}`]);
+  expect(await site.init('--out=first.yaml')).toEqual({
+    code: 0,
+    output: expect.stringMatching(/Replica mode.*registrations under "\/services\/"/),
+  });
+  await site.dest.etcdctl(['lease', 'grant', '600']);
+  const result = await site.init();
+  expect(result.output).toMatch(/Mirror mode, because replica mode fails a check.*1 lease/);
+  expect(site.written()).toMatchObject({ 'lease-grace': '180s', 'skip-compaction': true });
+  await site.expectReplication(result);
 });

@@ -1,5 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import { classifyLeasedKeys } from '../../src/clusters/clients/leased-keys.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
 import { firewallRules } from '../../src/init/firewall.ts';
@@ -8,6 +10,7 @@ import type { Settings } from '../../src/init/request.ts';
 
 const EMPTY: Contents = {
   version: '3.6.14',
+  revision: 1,
   wasWritten: false,
   hasKeys: false,
   isKubernetes: false,
@@ -35,7 +38,7 @@ function membersAt(site: number, count = 1, scheme = 'http'): Pick<Destination, 
 
 interface Case {
   readonly given?: Settings;
-  readonly source?: Partial<Destination>;
+  readonly source?: Partial<Facts['source']>;
   readonly dest?: Partial<Destination>;
   readonly host?: Partial<Facts['host']>;
   readonly identities?: Facts['identities'];
@@ -275,4 +278,71 @@ test("the source's members replace an address in front of them only if most of t
     settings: { sourceEndpoints: ['http://10.0.0.1:2379'] },
     reason: expect.stringContaining('Warning: no member advertises'),
   });
+});
+
+describe("the source's applications", () => {
+  const using = (...names: string[]) => {
+    const keys = names.map(key => ({ key: key as ByteString, lease: 0xabn }));
+    const uses = classifyLeasedKeys(keys, new Map());
+    return { usage: { ...uses, isKubernetes: false, isPartial: false, tokens: 'none' as const } };
+  };
+  const [PROVIDER, LOCK] = ['/shop/services/cart/1', '/shop/jobs/ab'];
+  const GRACE = { 'lease-grace': '180s', 'leases-in-background': true };
+  const WATCHES = { 'skip-compaction': true, 'keep-watches': true };
+  const optionsOf = (each: Case): object =>
+    Object.fromEntries(
+      Object.entries(fileOf(each)).filter(([key]) => /^(lease|skip|keep)/.test(key)),
+    );
+
+  test.each<[string, Partial<Facts['source']>, string, object]>([
+    ['has no locks', using(), 'mirror', GRACE],
+    ['takeover under "/pg/"', using('/pg/leader'), 'mirror', {}],
+    ['registrations under "/shop/"', using(PROVIDER), 'replica', { ...GRACE, ...WATCHES }],
+    ['two holders', using(LOCK), 'replica', {}],
+    [
+      'Only registrations',
+      using(PROVIDER, LOCK, 'bin\xff/1', '\xff/1'),
+      'replica',
+      { ...GRACE, ...WATCHES, 'lease-grace-prefix': ['/shop/services/', 'bin'] },
+    ],
+    ['simple tokens may hang', { usage: { ...using().usage, tokens: 'simple' } }, 'replica', GRACE],
+    ['revision 5,000,000', { ...using(), contents: { ...USED, revision: 5e6 } }, 'replica', GRACE],
+    ['empty source', { ...using(), contents: EMPTY }, 'replica', { ...GRACE, ...WATCHES }],
+    ['Kubernetes must list again', { ...using(PROVIDER), ...KUBERNETES }, 'replica', {}],
+  ])('%s', (reason, source, mode, options) => {
+    expect([fileOf({ source }).mode, optionsOf({ source })]).toEqual([mode, options]);
+    expect(plan(factsOf({ source })).summary.join()).toContain(reason);
+    expect(textOf({ source }).replaceAll('\n# ', ' ')).toContain(reason);
+  });
+
+  test.each<[string, Case]>([
+    ['as requested', { given: { mode: 'mirror' } }],
+    ['never written to', { dest: { contents: USED } }],
+    ['--bump-limit does not apply', { given: { bumpLimit: '9' } }],
+    ["destination's auth", { dest: { hasAuth: true } }],
+  ])('get a mirror, and a note of its cost: %s', (reason, rest) => {
+    const each = { ...rest, source: using(PROVIDER, LOCK) };
+    expect(plan(factsOf(each)).summary[0]).toMatch(new RegExp(`^Mirror.*${reason}.*two holders`));
+    expect(optionsOf(each)).not.toHaveProperty('keep-watches');
+  });
+
+  test('an option that is turned off takes its companions with it', () => {
+    const given = { leaseGrace: '0', skipCompaction: false };
+    expect(optionsOf({ given, source: using(PROVIDER, LOCK) })).toEqual({
+      'lease-grace': 0,
+      'skip-compaction': false,
+    });
+  });
+});
+
+test('a gateway that both clusters advertise replaces no endpoint, and draws a warning as one', () => {
+  const gateway = ['http://gateway:23790'];
+  const at = (site: number) => ({
+    members: membersAt(site).members.map(member => ({ ...member, clientUrls: gateway })),
+    answering: gateway,
+  });
+  const clusters = { source: at(0), dest: at(1) };
+  expect(fileOf(clusters)['source-endpoints']).toEqual(['http://10.0.0.1:2379']);
+  const { summary } = plan(factsOf({ ...clusters, given: { sourceEndpoints: gateway } }));
+  expect(summary[1]).toContain('Warning: several members advertise');
 });

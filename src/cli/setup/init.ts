@@ -11,6 +11,7 @@ import { isServiceConfig } from '../../config/systemd.ts';
 import { path } from '../../config/values.ts';
 import { configWarnings } from '../../config/warnings.ts';
 import { firewallRules } from '../../init/firewall.ts';
+import { gatewaySteps } from '../../init/gateway-steps.ts';
 import type { Outcome } from '../../init/init.ts';
 import type { Cluster } from '../../init/plan.ts';
 import { type InitFlags, SIDE_NAMES, SIDES } from '../../init/request.ts';
@@ -33,8 +34,8 @@ Examples:
     --dest-endpoints=https://10.1.0.1:2379 --dest-pki=standby/etcd --issue-certificates
 
 Run it on etcd-syncer's host. It changes neither cluster, and overwrites no file. It chooses
---source and --mode unless they are given. Any option of \`run\` is copied to the file, and so are
-the ETCDCTL_* variables, for the source.
+--source, --mode and the options of a promotion, unless they are given. Any option of \`run\` is
+copied to the file, and so are the ETCDCTL_* variables, for the source.
 
 Exit code 0: ready to run; 2: a flag is missing or wrong; 3: not ready, as the output explains.`;
 
@@ -59,7 +60,7 @@ export function initCommand(parent: Command): void {
       // Help and completion load every command, and should not wait for the X.509 library.
       const { initialize } = await import('../../init/init.ts');
       const outcome = await withAnswers(given, flags =>
-        initialize({ out, flags, environment, logger, validate }),
+        initialize({ out, flags, environment, logger, validate, findFault }),
       );
       const isReady = await (outcome.kind === 'written'
         ? checkAndReport(outcome, out)
@@ -77,6 +78,11 @@ function parsePath(text: string): string {
 function validate(loaded: LoadedConfig): void {
   refuseUnsafeOptions(loaded);
   modeOf(loaded.config).validateOptions(loaded.config);
+}
+
+async function findFault(config: Config): Promise<string | undefined> {
+  const findings = await runChecks({ ...config, logLevel: 'error' }, () => undefined);
+  return findings.find(({ state, code }) => state === 'error' || code === 'ADOPTION_WAITING')?.text;
 }
 
 async function reportRequests({ identities }: Outcome & { kind: 'unsigned' }): Promise<false> {
@@ -132,6 +138,8 @@ async function checkAndReport(
     '',
     'Firewalls must allow TCP:',
     ...firewallRules(config, facts).map(rule => `  ${rule}`),
+    '',
+    ...gatewaySteps(config, facts, out),
     '',
     ...nextStep(findings, config, facts.dest, out),
   ]);

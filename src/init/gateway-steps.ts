@@ -1,0 +1,62 @@
+import { dirname, join, parse } from 'node:path';
+import { shellQuote } from '../base/util/shell-quote.ts';
+import { ETCDCTL_VARIABLES, type Side } from '../config/load.ts';
+import { type Config, environmentName } from '../config/options.ts';
+import type { Facts } from './plan.ts';
+import { SIDES } from './request.ts';
+
+/* The commands that start a gateway for a new pair, with a login that reads no application data. Pure. */
+
+const USER = 'etcd-syncer-gateway';
+
+/** @param config as it was written to `out` */
+export function gatewaySteps(config: Config, facts: Facts, out: string): string[] {
+  const { destPrefix, noDestPrefix, prefix, dataDir } = config;
+  if (noDestPrefix || (destPrefix !== undefined && destPrefix !== prefix.join()))
+    return ['A gateway cannot move clients, because the keys have other names at the standby.'];
+  const file = shellQuote(join(dirname(out), `${parse(out).name}.gateway-password`));
+  const { created, used } = loginSides(config, facts);
+  const login = [
+    'Create a read-only login for gateways:',
+    `  (umask 077; set -C; head -c 18 /dev/urandom | base64 > ${file})`,
+    ...created.flatMap(side => createLogin(side, config, file)),
+  ];
+  const flags = [
+    `--config=${shellQuote(out)} --data-dir=${shellQuote(`${dataDir.path}-gateway`)}`,
+    ...used.map(side => `--${side}-user=${USER} --${side}-password-file=${file}`),
+  ];
+  return [
+    ...(created.length > 0 ? login : []),
+    'Once etcd-syncer runs, connect clients to a gateway, which follows the primary (docs/gateway.md):',
+    `  etcd-syncer gateway ${flags.join(' ')}`,
+  ];
+}
+
+/** Where the login cannot be created, the gateway keeps that of the service. */
+function loginSides(config: Config, facts: Facts): Record<'created' | 'used', readonly Side[]> {
+  const copiesUsers = config.mode === 'replica' || config.auth === 'replicate';
+  const created = SIDES.filter(
+    side => facts[side].hasAuth && facts[side].contents && (side === 'source' || !copiesUsers),
+  );
+  const isCopied = created.length > 0 && copiesUsers && config.prefix.length === 0;
+  return { created, used: isCopied ? SIDES : created };
+}
+
+/** Variables keep the password out of the process list, and replace any that the shell has. */
+function createLogin(side: Side, config: Config, passwordFile: string): string[] {
+  const names = ['Endpoints', 'Cacert', 'Cert', 'Key', 'User'] as const;
+  const variables = names.flatMap(name => {
+    const value = config[`${side}${name}`];
+    return value ? `${ETCDCTL_VARIABLES[`source${name}`]}=${shellQuote(String(value))}` : [];
+  });
+  const rootFile = config[`${side}PasswordFile`];
+  const password = rootFile ? `(cat ${shellQuote(rootFile)})` : environmentName(`${side}-password`);
+  if (config[`${side}User`] !== undefined) variables.push(`ETCDCTL_PASSWORD="$${password}"`);
+  return [
+    `  (export ${variables.join(' ')}`,
+    `   etcdctl role add ${USER}`,
+    `   etcdctl role grant-permission --prefix ${USER} read ${shellQuote(config.checkpointPrefix)}`,
+    `   etcdctl user add ${USER} --interactive=false < ${passwordFile}`,
+    `   etcdctl user grant-role ${USER} ${USER})`,
+  ];
+}
