@@ -3,6 +3,7 @@ import { fromByteString } from '../base/model/bytes.ts';
 import { formatCount } from '../base/util/units.ts';
 import type { KeyGroup } from '../clusters/clients/leased-keys.ts';
 import type { ClientSurvey } from '../clusters/clients/survey.ts';
+import { mayBeSimple } from '../clusters/clients/tokens.ts';
 import type { Config } from '../config/options.ts';
 import { quote } from '../etcd/wire/describe.ts';
 import type { Choice, Facts, Source } from './plan.ts';
@@ -26,7 +27,7 @@ export function mirrorCosts({ contents, usage }: Source): string[] {
     locks.length > 0 && `a lock under ${listed(locks)} can get two holders`,
     registrations.length > 0 &&
       `watchers of the registrations under ${listed(registrations)} may need a restart`,
-    ['simple', 'unknown'].includes(tokens) && 'clients with simple tokens may hang until they are restarted',
+    mayBeSimple(tokens) && 'clients with simple tokens may hang until they are restarted',
     revision > FEW_REVISIONS &&
       `the standby may stay below revision ${formatCount(revision)}, where watchers miss events`,
     !hasKeys && 'the applications that this empty source gets later may need a restart',

@@ -20,7 +20,9 @@ export async function towardsReplicaStandby({ config, logger }: Context): Promis
     logger.warn(
       'the roles are reversed: the cluster that is configured as the source is the standby',
     );
-    return { ...(await withStoredDirection(config)), dataDir };
+    const directed = await withStoredDirection(config);
+    // A spread leaves this getter out.
+    return { ...directed, reversedEndpoints: directed.reversedEndpoints ?? [], dataDir };
   } catch (error) {
     // This promotion is the way out when the data directory is damaged.
     logger.warn({ reason: errorText(error) }, 'assuming that the roles are as configured');
