@@ -16,6 +16,7 @@ import { hostPreflight } from '../preflight/host.ts';
 import { checkMembers } from '../preflight/members.ts';
 import { checkOneCluster } from '../preflight/one-cluster.ts';
 import type { SourcePreflightOptions } from '../preflight/options.ts';
+import { checkSkipCompaction } from '../preflight/skip-compaction.ts';
 import { serversOfStandby } from '../server/status/probes/certificate-watch.ts';
 import { fetchMembers } from '../transport/discovery.ts';
 import type { PeerHttp } from '../transport/peer-http.ts';
@@ -81,6 +82,7 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   const identity = yield* raftPreflight(options);
   yield* await checkOneCluster('source', options);
   yield* await checkOneCluster('dest', options);
+  if (options.isStandalone) yield* await checkSkipCompaction(options);
   // If `run` is resuming a promotion, skip the standby checks, since some virtual members may have
   // been removed already.
   const isPromoting =

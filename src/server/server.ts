@@ -14,14 +14,20 @@ import { logLevelRoutes } from './http/log-level-routes.ts';
 import { pageRoutes } from './http/page-routes.ts';
 import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
-import { inDirection, type PromotionOptions, storedOptions } from './promotion/options.ts';
+import {
+  failoverWith,
+  inDirection,
+  type PromotionOptions,
+  storedOptions,
+} from './promotion/options.ts';
 import { PromotionQueue } from './promotion/queue.ts';
 import { promotionRoutes } from './promotion/routes.ts';
+import { kubernetesRefusal } from './promotion/skip-compaction.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
 import { withRestarts } from './restarts/facts.ts';
 import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
 import { exportMetrics } from './status/export-metrics.ts';
-import type { FailoverStatus } from './status/fields/failover-status.ts';
+import { blockedBy, type FailoverStatus } from './status/fields/failover-status.ts';
 import { afterConfirmation } from './status/fields/primary-status.ts';
 import { isRehearsalOpen } from './status/fields/rehearsal-status.ts';
 import { timeOf } from './status/figures.ts';
@@ -266,6 +272,10 @@ export class Server<M extends Mode = Mode> {
   }
 
   get #failover(): FailoverStatus {
-    return this.#activeAnswer.status ?? this.mode.failover;
+    const { config } = this.#context;
+    const found = this.#activeAnswer.status ?? this.mode.failover;
+    if (found.answer === 'no' || !(config.skipCompaction && this.#clients.clients.isKubernetes))
+      return found;
+    return blockedBy(kubernetesRefusal(failoverWith(storedOptions(config))));
   }
 }

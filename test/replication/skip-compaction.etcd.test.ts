@@ -128,4 +128,63 @@ describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', 
     await expectView('a,b,c', ...pair.all);
     await expectView(isReplica ? 'a,b' : 'b', late);
   });
+
+  longTest(
+    "the stored option is refused for Kubernetes' data, before anything changes",
+    async () => {
+      await using pair = await startPair([flag]);
+      const { source, standby, syncer, command } = pair;
+      await run(source, 'put /registry/namespaces/default 1');
+      expect(await command(['preflight', SKIP])).toContain('refuses skip-compaction');
+      syncer.start([SKIP]);
+      await syncer.caughtUp();
+      await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
+      expect(await command(FAILOVER, 2)).toContain(`--accept-loss ${SKIP}=false`);
+      await syncer.kill();
+      expect(await command([...FAILOVER, '--standby-only', SKIP], 2)).toContain(`${SKIP}=false`);
+
+      syncer.start([SKIP]);
+      await syncer.caughtUp();
+      await command([...REHEARSE, `${SKIP}=false`]);
+      await run(standby, 'put test 1');
+      expect(await command(FAILOVER, 2)).toContain(`--accept-loss ${SKIP}=false`);
+      expect(await standby.etcdctl(['get', 'test'])).toBe('test\n1\n');
+      await command([...FAILOVER, `${SKIP}=false`]);
+    },
+  );
+});
+
+longTest(
+  'an idle watcher moves to a mirror that is ahead, whose promotion was killed',
+  async () => {
+    await using pair = await watchedPair('--mode=mirror');
+    const { source, standby, syncer, command } = pair;
+    await syncer.kill();
+    await run(standby, ...Array<string>(5).fill('put __etcd_syncer__/ahead 1'));
+    syncer.start([SKIP]);
+    await run(source, 'put x 1', 'compact 3');
+    await expect
+      .poll(() => run(standby, 'get x --rev=2').catch(String), { timeout: 40_000 })
+      .toContain('compacted');
+    await pair.loseSource();
+    await using _ = pair.start([...FAILOVER, '--bump-revision=10000', '--bump-limit=600']);
+    await syncer.until(({ promotion }) => promotion?.step === 'raising the revision');
+    await syncer.kill();
+    expect(await command(FAILOVER)).not.toContain('compacted beyond');
+    await run(standby, 'put svc/b 1');
+    pair.switchTo(standby);
+    await expectView('a,b', ...pair.all);
+  },
+);
+
+longTest("a replica's undo warns of the watchers that have seen the rehearsal", async () => {
+  await using pair = await watchedPair('--mode=replica');
+  await pair.command([...REHEARSE, SKIP]);
+  await run(pair.standby, 'put svc/test 1');
+  await expectView('a,test', ...pair.nearby);
+  expect(await pair.command(UNDO)).toContain('silently misses changes');
+  await run(pair.source, 'put svc/b 1');
+  using restarted = startWatcher(programs, pair.standby.endpoints.join(), 'svc/');
+  await expectView('a,b', restarted);
+  await expectView('a,test', ...pair.nearby);
 });

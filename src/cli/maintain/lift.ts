@@ -65,13 +65,15 @@ export function liftCommand(parent: Command): void {
       await requireStandby(config, destination);
       const revisions = await readRevisions(config, source, destination);
       const { state, text } = compareRevisions(revisions.source, revisions.destination);
-      const target = firstRevision(revisions.source, undefined);
-      const commands =
-        state === 'high'
-          ? { save: [], restore: [] }
-          : await commandsFor(config, destination, target, target - revisions.destination);
-      const instructions =
-        state === 'high' ? `Nothing to do: ${text}.\n` : formatInstructions(commands);
+      // The restore compacts, which would cancel every watch that resumes below the target.
+      const target = config.skipCompaction
+        ? revisions.source + 1
+        : firstRevision(revisions.source, undefined);
+      const isDone = state === 'high' || revisions.destination >= target;
+      const commands = isDone
+        ? { save: [], restore: [] }
+        : await commandsFor(config, destination, target, target - revisions.destination);
+      const instructions = isDone ? `Nothing to do: ${text}.\n` : formatInstructions(commands);
       printResult(options, { state, commands }, () => instructions);
     });
 }

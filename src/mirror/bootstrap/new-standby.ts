@@ -161,7 +161,9 @@ export class NewStandby {
       const text = `${config.dataDir} is at entry ${state.confirmed.index}, ahead of the snapshot at ${position.index}: use a newer snapshot, or an empty data directory`;
       throw new SyncerError('SNAPSHOT_OLD', text);
     }
-    const revision = firstRevision(meta.revision, this.#options.revision);
+    // A watch that resumes below the first revision is cancelled.
+    const usual = config.skipCompaction ? meta.revision + 1 : undefined;
+    const revision = firstRevision(meta.revision, this.#options.revision ?? usual);
     const filter = keyFilterOf(config);
     const initialAuth =
       config.auth === 'skip' ? undefined : await this.#initialAuth(verified, filter);

@@ -44,7 +44,7 @@ type DestinationEvents = Pick<
  * @param clusterId the ID of the source cluster
  */
 export function buildDestination(
-  config: FilterConfig & DestinationConfig & ProgramConfig,
+  config: FilterConfig & DestinationConfig & ProgramConfig & Pick<WriterOptions, 'skipCompaction'>,
   client: EtcdClient,
   clusterId: bigint,
   logger: Logger,
@@ -81,6 +81,7 @@ export function buildDestination(
     clusterId,
     checkpointKey: checkpointKey(checkpointPrefix, clusterId),
     onNonempty: config.onNonempty,
+    skipCompaction: config.skipCompaction,
     writerName: newWriterName(),
     logger,
     onError,

@@ -11,6 +11,7 @@ import { hostPreflight } from '../../preflight/host.ts';
 import { checkMembers } from '../../preflight/members.ts';
 import { checkOneCluster } from '../../preflight/one-cluster.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
+import { checkSkipCompaction } from '../../preflight/skip-compaction.ts';
 import { serversOfDestination } from '../../server/status/probes/certificate-watch.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { Source } from '../source/source.ts';
@@ -40,6 +41,7 @@ export async function* mirrorPreflight(
   const identity = yield* preflight(options);
   if (config.source !== 'zookeeper') yield* await checkOneCluster('source', options);
   yield* await checkOneCluster('dest', options);
+  if (options.isStandalone) yield* await checkSkipCompaction(options);
   const hasSourceEndpoints = config.sourceEndpoints.length > 0;
   const source = hasSourceEndpoints ? await sourceCluster(options).connect() : undefined;
   const destination = await destinationCluster(options).connect();

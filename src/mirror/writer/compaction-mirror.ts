@@ -4,6 +4,8 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 
 const MAX_PAIRS = 8_192;
+/** Bounds the extra history that --skip-compaction keeps at a destination that is ahead. */
+const MAX_EXTRA_REVISIONS = 20_000;
 
 /** A source revision, and a destination revision that contains nothing newer than it. */
 interface RevisionPair {
@@ -55,14 +57,18 @@ export class CompactionMirror {
   /**
    * Mirrors a compaction at a source revision that the destination has reached. Does not wait for
    * the result.
+   *
+   * @param keepsWatches true to spare every revision number that a watcher of the source may hold
    */
-  compact(sourceRevision: number): void {
+  compact(sourceRevision: number, keepsWatches = false): void {
     const pair =
       this.#pairs.findLast(({ source }) => source <= sourceRevision) ?? this.#oldestPair();
     if (pair === undefined) return;
     this.#pairs = this.#pairs.filter(({ source }) => source >= pair.source);
     this.#minDistance = Math.max(1, this.#minDistance / 2);
-    this.#client.compact(pair.destination).catch((error: unknown) => {
+    const lead = pair.destination - sourceRevision;
+    const isSpared = keepsWatches && lead > 0 && lead <= MAX_EXTRA_REVISIONS;
+    this.#client.compact(isSpared ? sourceRevision : pair.destination).catch((error: unknown) => {
       if (isEtcdError(error, 'has been compacted')) return;
       const text = 'could not compact the destination';
       const reason = errorText(error);

@@ -41,6 +41,7 @@ export interface WriterOptions
   extends DestinationParts,
     Pick<CommitOptions, 'fence' | 'onRetry' | 'onRecovered'> {
   readonly onNonempty: OnNonempty;
+  readonly skipCompaction?: boolean | undefined;
   /**
    * Called when the destination has everything up to `position`. Resolves when the local state is
    * updated. A rejection ends `run`.
@@ -532,7 +533,8 @@ export class DestinationWriter {
   #confirm({ position, entries, compactRevision }: Batch): void {
     this.#abort.signal.throwIfAborted();
     const { logger, onConfirmed } = this.#options;
-    if (compactRevision !== undefined) this.#compaction.compact(compactRevision);
+    if (compactRevision !== undefined)
+      this.#compaction.compact(compactRevision, this.#options.skipCompaction);
     logger.trace({ index: position.index, entries }, 'batch confirmed');
     this.#queue.confirm(entries, position);
     const checkpointIndex = this.checkpoint?.index ?? 0;

@@ -7,6 +7,7 @@ import { startRepeating } from '../../base/util/pause.ts';
 import { APPLICATIONS } from '../../clusters/clients/leased-keys.ts';
 import { surveyClients, surveyMirroredClients } from '../../clusters/clients/survey.ts';
 import { readTokenKind, TOKEN_KINDS } from '../../clusters/clients/tokens.ts';
+import { hasKubernetesKeys } from '../../clusters/kubernetes.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -24,6 +25,8 @@ const TICK_MS = 1_000;
 const INTERVAL_MS = 10_000;
 /** Lengthens the interval, so that a cluster with many leases gets ten requests per second on average. */
 const MS_PER_REQUEST = 100;
+/** What a search through the index of keys counts for. */
+const KEY_SEARCH_REQUESTS = 200;
 /** A survey makes a bounded number of requests. */
 const TIMEOUT_MS = 60_000;
 
@@ -67,7 +70,11 @@ export async function readClients(
   const survey = await (config.mode === 'replica'
     ? surveyClients(client, filter)
     : surveyMirroredClients(client, filter, config.leaseTtlFloor));
-  return { ...survey, tokenKind: await readTokenKind(client) };
+  const clients = { ...survey, tokenKind: await readTokenKind(client) };
+  if (!config.skipCompaction || survey.isKubernetes) return clients;
+  // The promotion's refusal depends on this more thorough search.
+  const isKubernetes = await hasKubernetesKeys(client, filter);
+  return { ...clients, isKubernetes, requests: survey.requests + KEY_SEARCH_REQUESTS };
 }
 
 export function clientsFile({ config, logger }: Context): Evidence<Known> {

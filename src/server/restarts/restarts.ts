@@ -99,7 +99,7 @@ function revisions({ request, isFailover, mirror }: RestartFacts): Restart | und
       code: 'DEST_REVISION_LOW',
       clients: 'all clients that watch, or remember a revision',
       reason: "the standby's revision cannot be raised far enough within --bump-limit",
-      remedy: `raise that limit, ${request.skipCompaction ? '' : 'run `etcd-syncer lift`, '}or ${USE_REPLICA}`,
+      remedy: `raise that limit, run \`etcd-syncer lift\`, or ${USE_REPLICA}`,
     };
   if (mirror || !isFailover || !request.keepWatches || request.skipCompaction) return undefined;
   return {

@@ -193,7 +193,7 @@ test('rewrites keys whose revision is not above the limit, keeping their values 
   const all = await client.range({ key: Buffer.from('key/'), range_end: Buffer.from('key0') });
   const old = (all.kvs ?? []).filter(kv => toNumber(kv.mod_revision) <= limit);
   expect(old.map(({ key }) => String(key))).toEqual(['key/41/3']);
-  expect([written.at(-1), compactions]).toEqual([(all.kvs?.length ?? 0) - 2, 1]);
+  expect([written.at(-1), compactions]).toEqual([(all.kvs?.length ?? 0) - 2, 0]);
   const fresh = all.kvs?.find(({ key }) => Buffer.from(key ?? []).toString() === 'key/41/new');
   expect(toNumber(fresh?.version)).toBe(1);
   expect(await leaseInfo(41n)).toEqual({ ttl: 600, keys: 200 });
@@ -203,7 +203,7 @@ test('rewrites keys whose revision is not above the limit, keeping their values 
   compactions = 0;
   await rewriteStaleKeys(Number.MAX_SAFE_INTEGER, large, done => written.push(done), compact);
   expect(written.at(-1)).toBe(all.kvs?.length);
-  expect(compactions).toBe(1 + Math.floor((all.kvs?.length ?? 0) / 64));
+  expect(compactions).toBe(Math.floor((all.kvs?.length ?? 0) / 64));
 });
 
 const isOwn = (keys: readonly string[]): boolean => keys.every(key => key.startsWith('key/'));

@@ -26,6 +26,20 @@ test('maps an old revision closely, however much has been written since', () => 
   expect(asked[0]).toBeGreaterThan(19_900);
 });
 
+test.each([
+  [50, 50],
+  [1_100, 100],
+  [1e12, 1e12],
+])(
+  "spares the source's revisions where that is bounded: %i becomes %i",
+  (destination, expected) => {
+    const { mirror, asked } = mirrored();
+    mirror.confirmed(100, destination);
+    mirror.compact(100, true);
+    expect(asked).toEqual([expected]);
+  },
+);
+
 test('stays accurate when the source repeatedly compacts half of its recent history', () => {
   const { mirror, asked } = mirrored();
   const span = 500_000;
