@@ -20,6 +20,8 @@ const PROGRAM = fileURLToPath(new URL('./base-process.js', import.meta.url));
 const COPIES_ON_DISK = 5;
 /** Clients wait until a switchover has ended, so its base is computed afterwards, or after this long. */
 const SWITCHOVER_MS = 10_000;
+/** The child process reports every second, unless it is stopped or starved of CPU. */
+const SILENCE_MS = 10_000;
 /** After these errors, the entries cannot lead to a new base. */
 const DAMAGE: readonly ErrorCode[] = ['HISTORY_DAMAGED', 'POISON_TXN', 'SOURCE_ENTRY_UNKNOWN'];
 
@@ -30,7 +32,9 @@ export type BaseJob = { readonly root: string; readonly dir: string; readonly ti
   | { readonly kind: 'inherit' }
 );
 
-export interface BaseFailure {
+export type BaseMessage = 'working' | BaseFailure;
+
+interface BaseFailure {
   readonly code: ErrorCode;
   readonly message: string;
 }
@@ -51,6 +55,8 @@ export class BaseMaker {
   readonly #options: BaseMakerOptions;
   readonly #onFailed: (error: unknown) => void;
   #running: { readonly abort: AbortController; readonly done: Promise<void> } | undefined;
+  /** When the child process last reported; undefined while there is none. */
+  #reportedAtMs: number | undefined;
   /** A base that cannot be rolled forward. */
   #deadEnd: { readonly path: string | undefined; readonly reason: string } | undefined;
 
@@ -61,6 +67,12 @@ export class BaseMaker {
 
   get isBusy(): boolean {
     return this.#running !== undefined;
+  }
+
+  /** Like `isBusy`, but false while the child process is silent. A stalled download fails by itself. */
+  get isWorking(): boolean {
+    const nowMs = performance.now();
+    return this.isBusy && nowMs - (this.#reportedAtMs ?? nowMs) < SILENCE_MS;
   }
 
   /** Describes the damage that a roll has found, for as long as the damaged part is kept. */
@@ -81,6 +93,7 @@ export class BaseMaker {
       })
       .finally(() => {
         this.#running = undefined;
+        this.#reportedAtMs = undefined;
       });
     this.#running = { abort, done };
   }
@@ -170,8 +183,10 @@ export class BaseMaker {
       stdio: ['ignore', 'ignore', 'ignore', 'ipc'],
     });
     let failure: BaseFailure | undefined;
-    child.on('message', (message: BaseFailure) => {
-      failure = message;
+    this.#reportedAtMs = performance.now();
+    child.on('message', (message: BaseMessage) => {
+      if (message === 'working') this.#reportedAtMs = performance.now();
+      else failure = message;
     });
     signal.addEventListener('abort', () => child.kill('SIGKILL'));
     const [exitCode, exitSignal] = await once(child, 'close');

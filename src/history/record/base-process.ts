@@ -1,4 +1,4 @@
-// Child process of base-maker.ts. Its argument is a BaseJob, and its only message a BaseFailure.
+// Child process of base-maker.ts. Its argument is a BaseJob, and it sends BaseMessages.
 import { rename } from 'node:fs/promises';
 import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
@@ -12,7 +12,9 @@ import { Workspace } from '../replay/workspace.ts';
 import { inheritBase } from '../restore/inherited-base.ts';
 import { restore } from '../restore/restore.ts';
 import { type Base, listTimelines, pathOf, type TimelineFolder } from '../store/layout.ts';
-import type { BaseFailure, BaseJob } from './base-maker.ts';
+import type { BaseJob, BaseMessage } from './base-maker.ts';
+
+const REPORT_MS = 1_000;
 
 async function makeBase(job: BaseJob): Promise<void> {
   const { root, dir } = job;
@@ -68,10 +70,11 @@ limitHeapGrowth();
 // The parent decides when this process ends, even if a signal goes to the whole service.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2']) process.on(signal, () => undefined);
 process.on('disconnect', () => process.exit(1));
+setInterval(() => process.send?.('working' satisfies BaseMessage), REPORT_MS);
 try {
   await makeBase(JSON.parse(process.argv[2] ?? ''));
   process.exit(0);
 } catch (error) {
   const { code, message } = toSyncerError(error);
-  process.send?.({ code, message } satisfies BaseFailure, () => process.exit(1));
+  process.send?.({ code, message } satisfies BaseMessage, () => process.exit(1));
 }

@@ -42,6 +42,13 @@ export interface RecorderOptions extends Limits {
   readonly errors: Pick<ErrorLog, 'report'>;
 }
 
+interface LatestBase {
+  readonly base: BaseFile | undefined;
+  readonly isNextDue: boolean;
+  /** True while the next one is making progress. */
+  readonly isWorking: boolean;
+}
+
 /**
  * Keeps the history of one process, across its roles and directions. Once a second it lists the
  * files, deletes what retention.ts says, and starts the work that is due. It reports its failures
@@ -105,15 +112,14 @@ export class HistoryRecorder {
   }
 
   /** Returns the newest base that an open log continues, and whether a newer one is on its way. */
-  async latestBaseOf(
-    log: RecordedLog['log'],
-  ): Promise<{ readonly base: BaseFile | undefined; readonly isNextDue: boolean } | undefined> {
+  async latestBaseOf(log: RecordedLog['log']): Promise<LatestBase | undefined> {
     const tap = this.#taps.find(({ source }) => source.log === log);
     await tap?.idle();
     const current = (await listTimelines(this.#options.root)).find(({ dir }) => dir === tap?.dir);
     if (current === undefined) return undefined;
     const isDue = this.#bases.isBusy || isBaseDue(current, Date.now(), this.#options);
-    return { base: current.bases.at(-1), isNextDue: isDue && this.#mayRetry };
+    const { isWorking } = this.#bases;
+    return { base: current.bases.at(-1), isNextDue: isDue && this.#mayRetry, isWorking };
   }
 
   /** Call this before the new source's log begins, so that its timeline continues the old one's. */

@@ -20,6 +20,8 @@ import { hasTrailer, TRAILER_BYTES } from '../../storage/snapshot/trailer.ts';
 
 const BASE_PATH = '/ha/replica/base';
 const NO_CONTENT = 204;
+/** On a response without a base, says that a newer one is making progress. */
+const RENEWING_HEADER = 'base-renewing';
 const STALLED_MS = 20_000;
 
 const REQUEST = z.object({ source: HEX_ID, minIndex: NATURAL });
@@ -30,8 +32,13 @@ const HEADERS = z.object({
   'raft-term': NUMBER,
 });
 
-/** @param baseOf returns undefined unless this instance keeps a base of that source */
-export function baseRoute(baseOf: (sourceId: bigint) => PendingSnapshot | undefined): Route {
+export interface BaseOffer {
+  readonly base: PendingSnapshot | undefined;
+  readonly isRenewing: boolean;
+}
+
+/** @param baseOf returns undefined unless this instance is in a rehearsal with that source */
+export function baseRoute(baseOf: (sourceId: bigint) => BaseOffer | undefined): Route {
   return {
     method: 'POST',
     path: BASE_PATH,
@@ -39,9 +46,9 @@ export function baseRoute(baseOf: (sourceId: bigint) => PendingSnapshot | undefi
     handle: async (request, response) => {
       const wanted = REQUEST.safeParse(await readJson(request));
       if (!wanted.success) throw new RequestError(400, z.prettifyError(wanted.error));
-      const base = baseOf(wanted.data.source);
+      const { base, isRenewing = false } = baseOf(wanted.data.source) ?? {};
       if (base === undefined || base.position.index < wanted.data.minIndex)
-        return void response.writeHead(NO_CONTENT).end();
+        return void response.writeHead(NO_CONTENT, { [RENEWING_HEADER]: String(isRenewing) }).end();
       await using snapshot = await SnapshotFile.open(base.file, 'known');
       response.writeHead(200, {
         'Content-Type': 'application/octet-stream',
@@ -63,11 +70,11 @@ interface BaseRequest {
   readonly signal: AbortSignal;
 }
 
-/** Downloads another instance's base, and returns its position; undefined if it has none that new. */
+/** Downloads another instance's base, and returns its position, if it has one that new. */
 export async function fetchBase(
   { config, logger }: Context,
   { url, sourceId, minIndex, file, signal }: BaseRequest,
-): Promise<Position | undefined> {
+): Promise<Position | 'working' | 'soon'> {
   using owner = await openRemote(config, logger, url);
   const response = await owner.stream({
     method: 'POST',
@@ -78,7 +85,8 @@ export async function fetchBase(
     signal,
   });
   try {
-    if (response.statusCode === NO_CONTENT) return undefined;
+    if (response.statusCode === NO_CONTENT)
+      return response.headers[RENEWING_HEADER] === 'true' ? 'working' : 'soon';
     const headers = HEADERS.safeParse(response.headers).data;
     if (headers === undefined) throw corruptFeed('the headers of a snapshot are invalid');
     await requireFreeSpace(dirname(file), headers['content-length']);

@@ -9,19 +9,21 @@ import { fetchBase, lacksBaseRoute } from './base-route.ts';
 
 /* Where an instance finds a base during a rehearsal, without asking the source. */
 
-/**
- * Creates `file` with the source's data at `minIndex` or later, and returns its position. Otherwise it
- * says whether it expects to have such a snapshot soon.
- */
-export type BaseSupplier = (file: string, minIndex: number) => Promise<Position | 'soon' | 'none'>;
+/** A supplier is making progress towards a base, only expects one, or expects none. */
+export type Prospect = 'working' | 'soon' | 'none';
+
+/** Creates `file` with the source's data at `minIndex` or later, and returns its position, if it can. */
+export type BaseSupplier = (file: string, minIndex: number) => Promise<Position | Prospect>;
 
 /** The history makes a base for each quarter of --log-max-size, so it has one before the log fills. */
 export function fromHistory({ history }: RunContext, log: SegmentedLog): BaseSupplier {
   return async (file, minIndex) => {
-    const { base, isNextDue } = (await history?.latestBaseOf(log)) ?? {};
+    const { base, isNextDue, isWorking } = (await history?.latestBaseOf(log)) ?? {};
     const term = base && base.index >= minIndex ? log.termAt(base.index) : undefined;
-    if (base === undefined || term === undefined || !(await isExact(base.path)))
-      return isNextDue ? 'soon' : 'none';
+    const prospect = isNextDue ? 'soon' : 'none';
+    if (base === undefined || term === undefined) return isWorking ? 'working' : prospect;
+    // The next one is computed from this one, so work on it may be in vain.
+    if (!(await isExact(base.path))) return prospect;
     await link(base.path, file);
     return { index: base.index, term };
   };
@@ -33,7 +35,7 @@ export function fromOwner(
 ): BaseSupplier {
   return async (file, minIndex) => {
     try {
-      return (await fetchBase(context, { ...owner, file, minIndex })) ?? 'soon';
+      return await fetchBase(context, { ...owner, file, minIndex });
     } catch (error) {
       owner.signal.throwIfAborted();
       context.logger.info({ reason: errorText(error) }, "could not copy the owner's snapshot");

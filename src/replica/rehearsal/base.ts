@@ -13,7 +13,7 @@ import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import { pressureOn } from '../core/retention.ts';
-import type { BaseSupplier } from './base-suppliers.ts';
+import type { BaseSupplier, Prospect } from './base-suppliers.ts';
 
 const CHECK_MS = 250;
 const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
@@ -21,8 +21,8 @@ const BACKOFF = { firstMs: 1_000, maxMs: 60_000 };
 const RECENT_BYTES = 128 * 1024 * 1024;
 /** A new base is worth a download only if it frees this share of the log's limit. */
 const MIN_FREED_SHARE = 1 / 8;
-/** How long to wait for a supplier while there is no base, or the log is full. */
-const SUPPLIER_TIMEOUT_MS = 60_000;
+/** How long to wait for suppliers that make no progress, while there is no base or the log is full. */
+const SUPPLIER_STALL_MS = 60_000;
 const SUPPLIER_POLL_MS = 1_000;
 
 interface BaseOptions {
@@ -43,6 +43,8 @@ interface BaseOptions {
 export class Base {
   readonly #context: RunContext;
   readonly #options: BaseOptions;
+  #isWorking = false;
+  #failures = 0;
 
   constructor(context: RunContext, options: BaseOptions) {
     this.#context = context;
@@ -60,22 +62,29 @@ export class Base {
     return this.#options.storage.log.sizeBytes >= this.#limitBytes;
   }
 
+  /** True while a newer snapshot is making progress. Retries do not count, since they may never end. */
+  get isRenewing(): boolean {
+    return this.#isWorking && this.#failures === 0;
+  }
+
   /** Returns once the snapshot is beyond a full log. Opening the storage again restarts that log. */
   async keep(): Promise<void> {
     const { isFollowing, signal } = this.#options;
-    for (let failures = 0; ; await pause(CHECK_MS, signal)) {
+    for (; ; await pause(CHECK_MS, signal)) {
       // Trimming alone may make room, but only does so once room is short.
       const wasDue = this.#isDue;
       await this.#trim();
       if (!(wasDue && this.#isDue && isFollowing())) continue;
       try {
         if (!(await this.#renewLocally())) await this.#download();
-        failures = 0;
+        this.#failures = 0;
         if (this.index === undefined) return;
       } catch (error) {
         signal.throwIfAborted();
         this.#context.errors.report(toSyncerError(error));
-        await pause(backoffMs(++failures, BACKOFF), signal);
+        await pause(backoffMs(++this.#failures, BACKOFF), signal);
+      } finally {
+        this.#isWorking = false;
       }
     }
   }
@@ -104,29 +113,34 @@ export class Base {
     await log.trim(Math.min(index, log.hardState.commit), this.#hasRoom ? RECENT_BYTES : 0);
   }
 
-  /** Returns false if no supplier has a newer base, or gets one in time. */
+  /** Returns false if no supplier has a newer base, or makes progress towards one. */
   async #renewLocally(): Promise<boolean> {
     const { suppliers, signal } = this.#options;
-    for (let safeMs = performance.now(); ; await pause(SUPPLIER_POLL_MS, signal)) {
-      let isExpected = false;
+    for (let stalledAtMs: number | undefined; ; await pause(SUPPLIER_POLL_MS, signal)) {
+      const prospects: Prospect[] = [];
       for (const supplier of suppliers) {
         const outcome = await this.#takeFrom(supplier);
         if (outcome === 'taken') return true;
-        isExpected ||= outcome === 'soon';
+        prospects.push(outcome);
       }
       await this.#trim();
-      if (this.index !== undefined && !this.isLogFull) safeMs = performance.now();
-      if (!isExpected || performance.now() - safeMs >= SUPPLIER_TIMEOUT_MS) return false;
+      if (prospects.every(each => each === 'none')) return false;
+      this.#isWorking = prospects.includes('working');
+      const isProtected = this.index !== undefined && !this.isLogFull;
+      if (this.#isWorking || isProtected) stalledAtMs = undefined;
+      else if (stalledAtMs === undefined) stalledAtMs = performance.now();
+      else if (performance.now() - stalledAtMs >= SUPPLIER_STALL_MS) return false;
     }
   }
 
-  async #takeFrom(supplier: BaseSupplier): Promise<'taken' | 'soon' | 'none'> {
+  async #takeFrom(supplier: BaseSupplier): Promise<'taken' | Prospect> {
     const { storage, signal } = this.#options;
     const file = join(storage.snapshots.dir, `${RECEIVING_PREFIX}base.db`);
     const minIndex = Math.max((this.index ?? 0) + 1, storage.log.base.index);
     try {
       const position = await supplier(file, minIndex);
       if (typeof position === 'string') return position;
+      this.#isWorking = true;
       await this.#replaceWith(file, minIndex, position);
       return 'taken';
     } catch (error) {
@@ -147,6 +161,7 @@ export class Base {
       { reason: this.index === undefined ? 'this instance has none' : 'the log is filling up' },
       'downloading a snapshot from the source for the rehearsal, because neither the history nor another instance has one',
     );
+    this.#isWorking = true;
     const policy = transferPolicyOf(this.#context);
     const file = await saveSnapshot({ client, sizes: source.sizes, dir, policy, signal });
     try {

@@ -11,13 +11,13 @@ import { EMPTY_STATUS, type ModeStatus } from '../../server/status/build-status.
 import type { HaStatus } from '../../server/status/fields/ha-status.ts';
 import { MIN_BALLAST_BYTES } from '../../storage/data-dir/ballast.ts';
 import { closeStorage, runThenClose, type Storage } from '../../storage/data-dir/storage.ts';
-import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { Feed } from '../ha/feed.ts';
 import { FeedFollower } from '../ha/follower.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import { endingOf, type PromotionToUndo, type UndoRecord } from '../records/undo-record.ts';
 import { Base } from './base.ts';
+import type { BaseOffer } from './base-route.ts';
 import { fromHistory, fromOwner } from './base-suppliers.ts';
 import { hasMovedOn, undoTargetOf } from './evidence.ts';
 import { inheritedLeases } from './leases.ts';
@@ -104,9 +104,10 @@ export class Protection {
     return sourceId === this.#promotion.source ? this.#parts?.feed : undefined;
   }
 
-  baseOf(sourceId: bigint): PendingSnapshot | undefined {
-    const isKept = sourceId === this.#promotion.source && this.hasBase;
-    return isKept ? this.#parts?.storage.snapshots.find() : undefined;
+  baseOf(sourceId: bigint): BaseOffer | undefined {
+    if (sourceId !== this.#promotion.source || this.#parts === undefined) return undefined;
+    const base = this.hasBase ? this.#parts.storage.snapshots.find() : undefined;
+    return { base, isRenewing: this.#parts.base.isRenewing };
   }
 
   /** Returns if the role has to start again. */
