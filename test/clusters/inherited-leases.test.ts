@@ -6,6 +6,7 @@ import {
   type InheritedLeasesOptions,
 } from '../../src/clusters/inherited-leases/inherited-leases.ts';
 import { pollSource } from '../../src/clusters/inherited-leases/poll-source.ts';
+import { renewOnce } from '../../src/clusters/inherited-leases/renewer.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { toLong } from '../../src/etcd/client/int64.ts';
 import { useFakeClock } from '../kit/clock.ts';
@@ -63,6 +64,25 @@ test('counts the leases that have ended only at the standby', async () => {
 
 test('reports keepalives that are not answered', async () => {
   expect((await keep({}, false)).problem).toContain('does not answer keepalives');
+});
+
+test('a single renewal waits for as long as keepalives are answered', async () => {
+  useFakeClock();
+  const keepAlive = async () => {
+    const stream = new EventEmitter();
+    const write = (id: bigint): void => {
+      const answer = () => stream.emit('data', { ID: toLong(id), TTL: 60 });
+      if (id > 0n) setTimeout(answer, Number(id) * 500);
+    };
+    return Object.assign(stream, { write, cancel: vi.fn() });
+  };
+  const client = { keepAlive, failOver: vi.fn() } as unknown as EtcdClient;
+  const logger = { warn: vi.fn() } as unknown as Logger;
+  const leases = new Set(Array.from({ length: 40 }, (_, i) => BigInt(39 - i)));
+  const outcome = renewOnce({ client, leases, logger }, new AbortController().signal).catch(String);
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(await outcome).toContain('does not answer keepalives');
+  expect([...leases]).toEqual([0n]);
 });
 
 test('a lease that only a lagging member or a restored source lacks has not ended', async () => {

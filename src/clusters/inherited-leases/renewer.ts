@@ -21,14 +21,24 @@ interface RenewerOptions {
   readonly logger: Logger;
 }
 
-/** Sends each lease one keepalive, and removes it from the set. Resolves once that is empty. */
+/**
+ * Sends each lease one keepalive, and removes it from the set. Resolves once that is empty, and
+ * rejects if the cluster stops answering.
+ */
 export async function renewOnce(
   options: Pick<RenewerOptions, 'client' | 'leases' | 'logger'>,
   signal: AbortSignal,
 ): Promise<void> {
   const { leases } = options;
-  using _ = new Renewer({ ...options, isAllowed: () => true, onRenewed: id => leases.delete(id) });
-  while (leases.size > 0) await pause(TICK_MS, signal);
+  using renewer = new Renewer({
+    ...options,
+    isAllowed: () => true,
+    onRenewed: id => leases.delete(id),
+  });
+  while (leases.size > 0) {
+    if (renewer.isFailing) throw new Error('the cluster does not answer keepalives');
+    await pause(TICK_MS, signal);
+  }
 }
 
 /** Keeps a set of leases alive. It never grants one, so a revoked lease stays revoked. */

@@ -28,7 +28,6 @@ import {
 import { Setback } from './attempts.ts';
 import type { Survey } from './survey.ts';
 
-const READ_TIMEOUT_MS = 5_000;
 const EMPTY_DATA_DIRS =
   'empty the data directory of each etcd-syncer instance before it starts again';
 const EXTENDED_LEASES = `leases from before a rehearsal may last up to ${EXTENDED_TTL_SECONDS} s after their last keepalive: revoke the locks of lost clients, and have the others take new leases`;
@@ -41,11 +40,18 @@ export class OwnData {
   readonly #context: Context;
   readonly #survey: Survey;
   readonly #clientPorts: ClientPortsOptions;
+  readonly #signal: AbortSignal;
 
-  constructor(context: Context, survey: Survey, clientPorts: ClientPortsOptions) {
+  constructor(
+    context: Context,
+    survey: Survey,
+    clientPorts: ClientPortsOptions,
+    signal: AbortSignal,
+  ) {
     this.#context = context;
     this.#survey = survey;
     this.#clientPorts = clientPorts;
+    this.#signal = signal;
   }
 
   /** Also finds a rehearsal's key that the test has deleted. Returns undefined if none can be read. */
@@ -73,21 +79,21 @@ export class OwnData {
    *
    * @param rehearsal undefined if its key is lost or unreadable
    */
-  async promote(
-    source: bigint,
-    rehearsal: RehearsalKey | undefined,
-    signal: AbortSignal,
-  ): Promise<readonly string[]> {
+  async promote(source: bigint, rehearsal: RehearsalKey | undefined): Promise<readonly string[]> {
     const isSealed = rehearsal !== undefined && (await this.#seal(rehearsal));
     const { commonRevision = 0, virtualUrls = [], startedMs = Date.now() } = rehearsal ?? {};
-    const freed = (await this.isFull()) && (await this.#freeQuota(commonRevision, signal));
+    const freed = (await this.isFull()) && (await this.#freeQuota(commonRevision));
     const leases = await this.#removeExtensions();
     const promotedAt = new Date(startedMs).toISOString();
     const standby = this.#survey.ports.clusterId;
-    await this.#write(
-      { kind: 'promotion', source, standby, promotedAt, commonRevision, virtualUrls },
-      signal,
-    );
+    await this.#write({
+      kind: 'promotion',
+      source,
+      standby,
+      promotedAt,
+      commonRevision,
+      virtualUrls,
+    });
     const isStored = await this.#tryRead(
       async client => (await this.#readKey(client))?.kind === 'promotion',
     );
@@ -109,7 +115,7 @@ export class OwnData {
   }
 
   /** @param openRevision 0 if it is unknown, so that no key can be told to be the test's */
-  async #freeQuota(openRevision: number, signal: AbortSignal): Promise<string> {
+  async #freeQuota(openRevision: number): Promise<string> {
     using ports = new ClientPorts(this.#context, this.#clientPorts);
     const clients: EtcdClient[] = [];
     try {
@@ -122,7 +128,7 @@ export class OwnData {
       const filter = keyFilterOf(this.#context.config);
       const keys =
         openRevision > 0
-          ? new TestKeys({ client, filter, ownsKeys: true, openRevision, signal })
+          ? new TestKeys({ client, filter, ownsKeys: true, openRevision, signal: this.#signal })
           : undefined;
       return await freeQuota([client, ...clients.slice(1)], keys);
     } catch (error) {
@@ -143,7 +149,7 @@ export class OwnData {
   async #restart(leases: Set<bigint>): Promise<boolean> {
     const { logger } = this.#context;
     if (leases.size > 0)
-      await this.#tryRead((client, deadline) => renewOnce({ client, leases, logger }, deadline));
+      await this.#tryRead(client => renewOnce({ client, leases, logger }, this.#signal));
     return leases.size === 0;
   }
 
@@ -163,12 +169,12 @@ export class OwnData {
   }
 
   /** Proposes raft entries, which neither a changed login nor a full quota can reject. */
-  async #write(key: PromotionKey, signal: AbortSignal): Promise<void> {
+  async #write(key: PromotionKey): Promise<void> {
     const { ports, real } = this.#survey;
     const roles = { primary: key.standby, standby: key.source };
     const [epoch, isKubernetes] = await Promise.all([
       nextStandbyEpoch(this.#context, this.#clientPorts, roles),
-      detectKubernetes(this.#context, this.#clientPorts, signal),
+      detectKubernetes(this.#context, this.#clientPorts, this.#signal),
     ]);
     const record = { ...roles, epoch, cause: 'promotion' } as const;
     const txn = encodePrimaryTxn(this.#context.config.checkpointPrefix, record, true, isKubernetes);
@@ -193,14 +199,12 @@ export class OwnData {
     return key?.standby === this.#survey.ports.clusterId ? key : undefined;
   }
 
-  async #tryRead<T>(
-    read: (client: EtcdClient, deadline: AbortSignal) => Promise<T>,
-  ): Promise<T | undefined> {
-    const deadline = AbortSignal.timeout(READ_TIMEOUT_MS);
+  /** Only the single requests have deadlines, because their number grows with the data. */
+  async #tryRead<T>(read: (client: EtcdClient) => Promise<T>): Promise<T | undefined> {
     try {
-      const readAt = (client: EtcdClient): Promise<T> => read(client, deadline);
-      return await readAtAnyMember(this.#context, this.#clientPorts, readAt, deadline);
+      return await readAtAnyMember(this.#context, this.#clientPorts, read, this.#signal);
     } catch (error) {
+      this.#signal.throwIfAborted();
       this.#context.logger.warn({ reason: errorText(error) }, 'could not read the standby');
       return undefined;
     }

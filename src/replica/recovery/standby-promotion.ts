@@ -170,7 +170,7 @@ export class ReplicaStandbyPromotion {
     this.#survey = survey;
     this.#source ||= sourceIn(listed);
     this.#mark = mark ?? this.#mark;
-    this.#ownData = new OwnData(this.#context, survey, clientPorts);
+    this.#ownData = new OwnData(this.#context, survey, clientPorts, signal);
     const isUndoing = hasUndoMark(listed.filter(({ id }) => remaining.some(v => v.id === id)));
 
     this.#requireNamedSource();
@@ -299,7 +299,7 @@ export class ReplicaStandbyPromotion {
     if (this.#request.dryRun) return;
     await this.#release(survey, signal);
     const key = await this.#own.findKey();
-    if (key?.kind === 'rehearsal') await this.#recordOwnData(key, signal);
+    if (key?.kind === 'rehearsal') await this.#recordOwnData(key);
   }
 
   /** Promotes a rehearsing standby, after rolling back the undo that has fenced it, if any. */
@@ -328,13 +328,13 @@ export class ReplicaStandbyPromotion {
     const virtual = remaining.length > 0 ? withPlannedMembers(survey) : survey.virtual;
     await this.#release({ ...survey, virtual }, signal);
     const key = await this.#own.findKey();
-    if (key?.kind !== 'promotion') await this.#recordOwnData(key, signal);
+    if (key?.kind !== 'promotion') await this.#recordOwnData(key);
   }
 
-  async #recordOwnData(key: RehearsalKey | undefined, signal: AbortSignal): Promise<void> {
+  async #recordOwnData(key: RehearsalKey | undefined): Promise<void> {
     this.#source = key?.source ?? this.#source;
     this.#revision = key?.commonRevision ?? 0;
-    for (const text of await this.#own.promote(this.#source, key, signal)) this.#warnings.add(text);
+    for (const text of await this.#own.promote(this.#source, key)) this.#warnings.add(text);
   }
 
   /** An earlier release's undo leaves no mark, so the rehearsal's key has the last word. */
