@@ -96,6 +96,11 @@ export class Leftovers {
   async update(): Promise<void> {
     await this.#verifyKeys();
     if (this.needsScan && this.#keys.size === 0) await this.#scan();
+    await this.updateWithoutScan();
+  }
+
+  /** Brings all but the keys in `status` up to date, which is quick even in a large database. */
+  async updateWithoutScan(): Promise<void> {
     await this.#verifyLeases();
     if (performance.now() >= this.#authDueMs) {
       await this.#verifyAuth();

@@ -1,29 +1,32 @@
-import { errorText } from '../../base/errors/errors.ts';
+import { errorText, toSyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { withTimeout } from '../../base/util/pause.ts';
 import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
-import { describeLeftovers } from '../../server/status/fields/cleanup-status.ts';
+import {
+  describeLeftovers,
+  type LeftoverStatus,
+} from '../../server/status/fields/cleanup-status.ts';
 import { ForeignWrites } from '../audit/foreign-writes.ts';
 import { type LeftoverOptions, Leftovers } from '../audit/leftovers.ts';
 import { readMarks } from '../audit/marks.ts';
 
 /* A promotion looks for a test's leftovers itself, because the audit does not run without the source. */
 
-/** Clients may be waiting. */
-export const SEARCH_TIMEOUT_MS = 2_000;
-export const UNKNOWN_LEFTOVERS =
+/** Clients may be waiting, and the result is only a warning. */
+const SEARCH_TIMEOUT_MS = 2_000;
+const UNKNOWN_LEFTOVERS =
   "the standby may have keys, users or roles that a rehearsal's test has left";
 
 /** Returns a warning, if one is due. Never rejects. */
 export async function checkLeftovers(options: LeftoverOptions): Promise<string | undefined> {
   const { client, checkpointKey } = options;
-  const signal = withTimeout(options.signal, SEARCH_TIMEOUT_MS);
   let leftovers: Leftovers | undefined;
-  const search = async (): Promise<void> => {
+  const doubt = await searchBriefly(options.signal, async (signal, startClock) => {
     const { checkpoint } = await readCheckpoint(client, checkpointKey);
     if (checkpoint === undefined || checkpoint.opening || checkpoint.seeding) return;
     leftovers = await Leftovers.open({ ...options, signal }, checkpoint);
     if (leftovers === undefined) return;
+    startClock();
+    await leftovers.updateWithoutScan();
     if (checkpoint.audited && !leftovers.needsScan) {
       using writes = new ForeignWrites(client, leftovers.prefixes);
       const [{ current }, add] = [await readMarks(options), leftovers.add.bind(leftovers)];
@@ -31,12 +34,44 @@ export async function checkLeftovers(options: LeftoverOptions): Promise<string |
         leftovers.needsScan = true;
     }
     await leftovers.update();
+  });
+  return describeSearch(leftovers?.status, doubt);
+}
+
+/**
+ * Returns the reason if the search did not finish. Never rejects.
+ *
+ * @param search starts the clock once it has found a rehearsal's record, so that a slow standby is
+ *   not taken for one that has none
+ */
+export async function searchBriefly(
+  stopped: AbortSignal,
+  search: (signal: AbortSignal, startClock: () => void) => Promise<void>,
+): Promise<string | undefined> {
+  const limit = new AbortController();
+  const signal = AbortSignal.any([stopped, limit.signal]);
+  let timer: NodeJS.Timeout | undefined;
+  const startClock = (): void => {
+    const reason = new Error(`a promotion waits at most ${SEARCH_TIMEOUT_MS / 1_000} s for it`);
+    timer = setTimeout(() => limit.abort(reason), SEARCH_TIMEOUT_MS);
   };
   try {
-    await orAborted(search(), signal);
-    return leftovers?.status && describeLeftovers(leftovers.status);
+    await orAborted(search(signal, startClock), signal);
+    return undefined;
   } catch (error) {
     // The promotion itself reports a standby that does not respond at all.
-    return leftovers && `${UNKNOWN_LEFTOVERS} (the search did not finish: ${errorText(error)})`;
+    const isDown = timer === undefined && toSyncerError(error).code === 'DEST_UNREACHABLE';
+    return isDown || stopped.aborted ? undefined : `the search did not finish: ${errorText(error)}`;
+  } finally {
+    clearTimeout(timer);
   }
+}
+
+/** @param doubt why there may be more than was found */
+export function describeSearch(
+  found: LeftoverStatus | undefined,
+  doubt: string | undefined,
+): string | undefined {
+  if (found) return describeLeftovers({ ...found, more: found.more || doubt !== undefined });
+  return doubt && `${UNKNOWN_LEFTOVERS} (${doubt})`;
 }

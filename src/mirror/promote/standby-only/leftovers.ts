@@ -1,12 +1,8 @@
-import { errorText } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
-import { orAborted } from '../../../base/util/or-aborted.ts';
-import { withTimeout } from '../../../base/util/pause.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { keyPages } from '../../../etcd/paging/key-pages.ts';
-import { describeLeftovers } from '../../../server/status/fields/cleanup-status.ts';
 import { findKeptAuth, findNewLearners, findNewNames } from '../../audit/additions.ts';
 import { describeItem } from '../../audit/auth-items.ts';
 import { isCleanAt, type LeftoverRecord, LeftoverStore } from '../../audit/leftover-record.ts';
@@ -14,7 +10,7 @@ import { ALL_KEYS, type Found, NAMES_SHOWN, summarize } from '../../audit/leftov
 import { type CheckpointAccess, hasOtherWrites, readMarks, writerOf } from '../../audit/marks.ts';
 import { knownAt } from '../../rehearsal/baseline.ts';
 import { readRehearsal } from '../../rehearsal/record.ts';
-import { SEARCH_TIMEOUT_MS, UNKNOWN_LEFTOVERS } from '../leftover-check.ts';
+import { describeSearch, searchBriefly } from '../leftover-check.ts';
 import type { StoredRecord } from './record.ts';
 
 /** Names a test's leftovers without a local state: the checkpoint's history says who has put a key. */
@@ -35,20 +31,15 @@ export class LeftoverSearch {
 
   /** Returns the warnings that are due. Never rejects. */
   async run(stopped: AbortSignal): Promise<string[]> {
-    const signal = withTimeout(stopped, SEARCH_TIMEOUT_MS);
-    let record: LeftoverRecord | undefined;
-    let failure = '';
-    try {
-      record = await orAborted(this.#readRecord(), signal);
-      if (record !== undefined) await orAborted(this.#search(record, signal), signal);
-    } catch (error) {
-      // The promotion itself reports a standby that does not respond at all.
-      this.#isUnsure = record !== undefined;
-      failure = ` (the search did not finish: ${errorText(error)})`;
-    }
-    const found = summarize({ ...this.#found, keys: this.#keys });
-    if (found) return [describeLeftovers({ ...found, more: found.more || this.#isUnsure })];
-    return this.#isUnsure ? [UNKNOWN_LEFTOVERS + failure] : [];
+    let doubt = await searchBriefly(stopped, async (signal, startClock) => {
+      const record = await this.#readRecord();
+      if (record === undefined) return;
+      startClock();
+      await this.#search(record, signal);
+    });
+    if (this.#isUnsure) doubt ??= "they cannot be told from the source's";
+    const text = describeSearch(summarize({ ...this.#found, keys: this.#keys }), doubt);
+    return text === undefined ? [] : [text];
   }
 
   /** A rehearsal that has not been undone leaves all that it has added. */
