@@ -1,3 +1,4 @@
+import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../base/model/bytes.ts';
 import { filterHash } from '../checkpoint/checkpoint.ts';
 import { isRehearsing } from '../checkpoint/opening.ts';
@@ -25,6 +26,9 @@ export async function isStandbyRehearsing(config: Config, standby: EtcdClient): 
   // The test may have deleted the checkpoint.
   const local = await localRehearsal(config.dataDir)
     .read()
-    .catch(() => undefined);
+    .catch((cause: unknown) => {
+      const text = `the standby has no checkpoint of this pair, so only the data directory can tell whether it is in a rehearsal: ${errorText(cause)}`;
+      throw new SyncerError('DATA_DIR', text, {}, { cause });
+    });
   return local?.standbyId === found.clusterId;
 }

@@ -1,7 +1,8 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { startRepeating } from '../../src/base/util/pause.ts';
 import { binariesFor } from '../kit/binaries.ts';
@@ -230,6 +231,39 @@ describe('after the test has wrecked the standby', () => {
     await using _test = startRepeating(() => run(standby, 'put own test'), 0);
     expect(await command([...UNDO, '--dry-run'])).toContain('still receiving writes ("own")');
   });
+
+  longTest(
+    'an unreadable record does not hide a rehearsal whose checkpoint is deleted',
+    async () => {
+      await using mirror = await startPair();
+      const { source, standby, syncer } = mirror;
+      await rehearse(mirror);
+      await run(source, 'put app/mistake source');
+      const revision = await revisionOf(source);
+      await syncer.kill();
+      await standby.etcdctl(['del', '', '--prefix']);
+      writeFileSync(join(syncer.dataDir, 'mirror-rehearsal.json'), '{');
+      const pair = [
+        `--data-dir=${syncer.dataDir}`,
+        `--source-endpoints=${source.endpoints}`,
+        `--dest-endpoints=${standby.endpoints}`,
+      ];
+      for (const args of [['probe'], ['check', '--repair']]) {
+        await using program = new Program([...args, ...pair]);
+        expect(await program.exited()).not.toBe(0);
+        expect(program.stderr).toMatch(/in a rehearsal: .*mirror-rehearsal.json/);
+      }
+      expect(await revisionOf(source)).toBe(revision);
+      await using undo = new Program([
+        'undo',
+        '--from-cluster',
+        `--revisions=${revision}`,
+        ...pair,
+      ]);
+      expect(await undo.exited(), undo.stderr).toBe(0);
+      expect(undo.stdout).toContain(`, the source, at ${source.endpoints}`);
+    },
+  );
 
   longTest('a refused --standby-only frees nothing', async () => {
     await using mirror = await startPair([], 1, SMALL);
