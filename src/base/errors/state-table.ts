@@ -51,7 +51,8 @@ export const IN_REHEARSAL = {
     "the standby holds a rehearsal's writes, and lacks the source's since it began. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
     [STANDBY_AS_IT_IS],
   ),
-  [STANDBY_AS_IT_IS]: "promotes it with the test's writes",
+  [STANDBY_AS_IT_IS]:
+    "promotes it with the test's writes, but refuses with `PROMOTE_STANDBY_SERVED` if it finds a running service that can fail over",
 } satisfies Row;
 
 export function alternativesTo(refusal: Refusal, row: Row): readonly CommandForm[] {

@@ -1,6 +1,5 @@
 // @module-tag ci
 // @module-tag data-safety
-// @module-tag data-safety
 
 import { once } from 'node:events';
 import { appendFileSync, cpSync, readFileSync, rmSync } from 'node:fs';
@@ -109,6 +108,41 @@ async function takePort({ pairArgs }: ReplicaPair): Promise<AsyncDisposable> {
   return server;
 }
 
+/** Copies the members' disks, and returns a function that restores them. */
+function backUp(pair: ReplicaPair, name: string): () => Promise<void> {
+  for (const member of pair.members) {
+    member.signal('SIGSTOP');
+    cpSync(member.dataDir, `${member.dataDir}-${name}`, { recursive: true });
+    member.signal('SIGCONT');
+  }
+  return async () => {
+    for (const member of pair.members) await pair.loseDisk(member);
+    for (const member of pair.members) {
+      cpSync(`${member.dataDir}-${name}`, member.dataDir, { recursive: true });
+      member.start();
+      await until(() => fetch(`${member.peerUrl}/members`).then(({ ok }) => ok), 'the member');
+    }
+  };
+}
+
+async function restoreVirtualMembers(pair: ReplicaPair): Promise<void> {
+  const restore = backUp(pair, 'replicating');
+  await rehearse(pair);
+  await restore();
+  await receive(pair, 'last');
+  for (const flag of ['--undo', '--accept-loss'])
+    await expectBlocked(pair, 'empty --data-dir', flag);
+}
+
+async function promoteStandbyOnly({ syncer, members }: ReplicaPair, ...flags: string[]) {
+  await using program = new Program([
+    ...['promote', '--accept-loss', '--standby-only', '--mode=replica', ...flags],
+    `--standby-peers=${members[0]?.peerUrl}`,
+    `--data-dir=${syncer.dataDir}`,
+  ]);
+  return { code: await program.exited(), output: program.stdout + program.stderr };
+}
+
 async function expectBlocked(pair: ReplicaPair, remedy: string, flag: string): Promise<void> {
   await pair.syncer.until(
     ({ verdict }) => verdict?.state === 'bad' && verdict.text.includes(remedy),
@@ -122,6 +156,11 @@ test('an undo and a failover both rebuild a wrecked standby', async () => {
   const quota = ['--quota-backend-bytes=4000000'];
   await using pair = await replicating({ sourceFlags: quota, standbyFlags: quota });
   await rehearse(pair);
+  await pair.syncer.until(({ failover }) => failover?.answer === 'yes');
+  expect(await promoteStandbyOnly(pair, '--accept-incomplete')).toEqual({
+    code: 3,
+    output: expect.stringContaining('PROMOTE_STANDBY_SERVED'),
+  });
   const learner = await wreck(pair);
   await receive(pair, 'first');
   await expect(takePort(pair)).rejects.toThrow('EADDRINUSE');
@@ -234,6 +273,29 @@ longTest('the confirmed undo of an erased standby resumes after a crash', async 
   await undoing;
 });
 
+longTest('restored virtual members replicate again from an empty data directory', async () => {
+  await using pair = await replicating({ size: 3, isAdopted: true });
+  const { source, syncer } = pair;
+  await restoreVirtualMembers(pair);
+  await syncer.kill('SIGTERM');
+  rmSync(syncer.dataDir, { recursive: true });
+  syncer.start();
+  await syncer.caughtUp();
+  await pair.untilEqual();
+  expect((await source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(2);
+  await failOver(pair);
+});
+
+longTest('restored virtual members leave --standby-only if the source is lost', async () => {
+  await using pair = await replicating({ size: 3, isAdopted: true });
+  await restoreVirtualMembers(pair);
+  await pair.source.members[0]?.stop('SIGKILL');
+  const { code, output } = await promoteStandbyOnly(pair);
+  expect(code, output).toBe(0);
+  expect(await pair.ctl(['get', 'key/', '--prefix'])).toBe('key/before\n1\n');
+  await pair.ctl(['put', 'key/after', '1']);
+});
+
 longTest('`leave` and `reset` end a rehearsal whose standby is lost for good', async () => {
   await using pair = await replicating();
   await rehearse(pair);
@@ -318,19 +380,6 @@ longTest(
 longTest('another instance takes over and receives after the standby was restored', async () => {
   await using ha = await HaInstances.create({ programs, size: 1 });
   const { pair } = ha;
-  const member = pair.members[0]!;
-  const backUp = (name: string) => {
-    const copy = `${member.dataDir}-${name}`;
-    member.signal('SIGSTOP');
-    cpSync(member.dataDir, copy, { recursive: true });
-    member.signal('SIGCONT');
-    return async () => {
-      await pair.loseDisk(member);
-      cpSync(copy, member.dataDir, { recursive: true });
-      member.start();
-      await until(() => fetch(`${member.peerUrl}/members`).then(({ ok }) => ok), 'the member');
-    };
-  };
   const promote = async (at: typeof pair.syncer, ...flags: string[]) => {
     const { code, output } = await ha.run(at, ['promote', ...flags]);
     expect(code, output).toBe(0);
@@ -343,10 +392,10 @@ longTest('another instance takes over and receives after the standby was restore
   await pair.source.etcdctl(['put', 'key/before', '1']);
   const { active, passive } = await ha.settle();
   await promote(active, '--rehearsal', '--yes');
-  const restoreRehearsing = backUp('rehearsing');
+  const restoreRehearsing = backUp(pair, 'rehearsing');
   await promote(active, '--undo', '--yes');
   await pair.untilEqual();
-  const restoreReplicating = backUp('replicating');
+  const restoreReplicating = backUp(pair, 'replicating');
   await promote(active, '--rehearsal', '--yes');
   await untilCopied(passive);
 
