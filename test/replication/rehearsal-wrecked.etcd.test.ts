@@ -243,11 +243,10 @@ describe('after the test has wrecked the standby', () => {
       await syncer.kill();
       await standby.etcdctl(['del', '', '--prefix']);
       writeFileSync(join(syncer.dataDir, 'mirror-rehearsal.json'), '{');
-      const pair = [
-        `--data-dir=${syncer.dataDir}`,
-        `--source-endpoints=${source.endpoints}`,
-        `--dest-endpoints=${standby.endpoints}`,
-      ];
+      const config = join(syncer.dataDir, 'pair.yaml');
+      const options = { 'source-endpoints': source.endpoints, 'dest-endpoints': standby.endpoints };
+      writeFileSync(config, JSON.stringify(options));
+      const pair = [`--config=${config}`, `--data-dir=${syncer.dataDir}`];
       for (const args of [['probe'], ['check', '--repair']]) {
         await using program = new Program([...args, ...pair]);
         expect(await program.exited()).not.toBe(0);

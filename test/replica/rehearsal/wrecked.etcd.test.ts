@@ -274,12 +274,13 @@ longTest('the confirmed undo of an erased standby resumes after a crash', async 
 });
 
 longTest('restored virtual members replicate again from an empty data directory', async () => {
-  await using pair = await replicating({ size: 3, isAdopted: true });
+  await using pair = await replicating({ isAdopted: true });
   const { source, syncer } = pair;
   await restoreVirtualMembers(pair);
+  const peers = /--standby-peers=\S+/.exec(JSON.stringify((await syncer.status()).verdict));
   await syncer.kill('SIGTERM');
   rmSync(syncer.dataDir, { recursive: true });
-  syncer.start();
+  syncer.start([peers?.[0] ?? '']);
   await syncer.caughtUp();
   await pair.untilEqual();
   expect((await source.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(2);
