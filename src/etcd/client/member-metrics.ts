@@ -14,7 +14,7 @@ export class MemberMetrics {
   }
 
   /** Fetches the page from a client URL. Rejects if the URL does not serve it. */
-  static async fetch(url: string, tls: TlsSource): Promise<MemberMetrics> {
+  static async fetch(url: string, tls: TlsSource | undefined): Promise<MemberMetrics> {
     const response = await openStream(url, { path: '/metrics', tls, timeoutMs: DEADLINE_MS });
     let text = '';
     for await (const chunk of response) {

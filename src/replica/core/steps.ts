@@ -19,6 +19,7 @@ export type ReplicaPromotionStep = Exclude<
   PromotionStep,
   | 'measuring'
   | 'writing keys once more'
+  | 'raising the raft index'
   | 'giving leases their own lifetimes'
   | 'ending our keepalives'
   | 'settling leases'
