@@ -17,7 +17,7 @@ import { inDirection, type PromotionOptions, pickOptions } from '../../server/pr
 
 /** What is known of the pair that is to be promoted. */
 export interface Target extends Pick<Config, 'source' | 'mode'> {
-  /** undefined if flags name the standby, which may then be either of the configured clusters. */
+  /** undefined if that is unknown, as when flags name the standby. */
   readonly isReversed: boolean | undefined;
   /** The running service's options; undefined if none is running. */
   readonly ofService?: PromotionOptions;

@@ -3,7 +3,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { resolver } from '../../base/net/lookup.ts';
-import { contextOf } from '../../config/context.ts';
+import { type Context, contextOf } from '../../config/context.ts';
 import { configuredHosts } from '../../config/hosts.ts';
 import { configuredSide } from '../../config/load.ts';
 import { FENCE_TIMEOUT_SECONDS } from '../../config/options/promotion.ts';
@@ -277,7 +277,7 @@ async function promote(
         'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
       );
     const { fromDataDir } = await import('./data-dir.ts');
-    const { run } = prepare(offlineTarget(await inCurrentDirection(context)));
+    const { run } = prepare(await stoppedTarget(context));
     return { status: await run(await fromDataDir(context, signal)) };
   }
 }
@@ -394,6 +394,16 @@ function targetOf({ mode = 'mirror', ...status }: Status): Target {
 function offlineTarget(current: Config): Target {
   const { source, mode } = current;
   return { source, mode, isReversed: configuredSide('source', current) === 'dest' };
+}
+
+/** A promotion can take the direction from the clusters, so a damaged record must not stop it. */
+async function stoppedTarget(context: Context): Promise<Target> {
+  try {
+    return offlineTarget(await inCurrentDirection(context));
+  } catch (error) {
+    context.logger.warn({ reason: errorText(error) }, 'could not read the stored direction');
+    return { ...offlineTarget(context.config), isReversed: undefined };
+  }
 }
 
 /** The flag names the program for whichever cluster is the source now. */
