@@ -13,9 +13,11 @@ fi
 if [ -d /run/systemd/system ]; then
   systemctl daemon-reload
   # A running process loads code on demand, from files that have just been replaced.
-  if systemctl --quiet is-active etcd-syncer.service; then
-    # Debian's wrapper obeys policy-rc.d.
-    invoke=$(command -v deb-systemd-invoke || echo systemctl)
-    "$invoke" try-restart etcd-syncer.service
-  fi
+  for unit in etcd-syncer.service etcd-syncer-gateway.service; do
+    if systemctl --quiet is-active "$unit"; then
+      # Debian's wrapper obeys policy-rc.d.
+      invoke=$(command -v deb-systemd-invoke || echo systemctl)
+      "$invoke" try-restart "$unit"
+    fi
+  done
 fi

@@ -4,10 +4,12 @@ set -e
 
 case "$1" in
   remove | 0)
-    if [ -d /run/systemd/system ]; then
-      systemctl disable --now etcd-syncer.service
-    fi
-    # The link remains if the unit is masked, or if systemd is not running.
-    rm -f /etc/systemd/system/multi-user.target.wants/etcd-syncer.service
+    for unit in etcd-syncer.service etcd-syncer-gateway.service; do
+      if [ -d /run/systemd/system ]; then
+        systemctl disable --now "$unit"
+      fi
+      # The link remains if the unit is masked, or if systemd is not running.
+      rm -f "/etc/systemd/system/multi-user.target.wants/$unit"
+    done
     ;;
 esac

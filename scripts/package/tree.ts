@@ -22,6 +22,7 @@ const PROJECT_FILES = [
   'SECURITY.md',
   'LICENSE',
 ];
+export const UNITS = ['etcd-syncer.service', 'etcd-syncer-gateway.service'];
 const LICENSES = 'THIRD-PARTY-LICENSES.txt';
 
 /** The packages that the bundle loads from node_modules. */
@@ -49,18 +50,18 @@ export async function assembleTree(tree: string, platform: Platform): Promise<vo
   await runCommand('chmod', ['-R', 'u=rwX,go=rX', tree]);
 }
 
-/** Makes the unit, which is written for an installation from source, run the launcher instead. */
+/** Makes a unit, which is written for an installation from source, run the launcher instead. */
 export function packagedUnit(unit: string): string {
   return unit.replace(
-    /^ExecStart=.*? run /m,
-    'ExecStart=/usr/lib/etcd-syncer/bin/etcd-syncer run ',
+    /^ExecStart=.*?main\.js /m,
+    'ExecStart=/usr/lib/etcd-syncer/bin/etcd-syncer ',
   );
 }
 
 async function addLauncher(tree: string): Promise<void> {
   await cp(join(ROOT, 'deploy/package/etcd-syncer.sh'), join(tree, 'bin/etcd-syncer'));
-  const unit = join(tree, 'deploy/systemd/etcd-syncer.service');
-  await writeFile(unit, packagedUnit(await readFile(unit, 'utf8')));
+  for (const unit of UNITS.map(name => join(tree, 'deploy/systemd', name)))
+    await writeFile(unit, packagedUnit(await readFile(unit, 'utf8')));
 }
 
 async function addCompletions(tree: string): Promise<void> {

@@ -16,6 +16,10 @@ export function series(metric: string, labels = ''): string {
   return `${metric}{${LABELS}${labels === '' ? '' : `,${labels}`}}`;
 }
 
+function gatewaySeries(name: string, labels = 'instance="g"'): string {
+  return `etcd_syncer_gateway_${name}{job="etcd-syncer-gateway",${labels}}`;
+}
+
 /** Start times of a process that restarts every `minutes`. */
 function restartsEvery(minutes: number): string {
   return Array.from({ length: 180 }, (_, minute) => minute - (minute % minutes)).join(' ');
@@ -23,6 +27,14 @@ function restartsEvery(minutes: number): string {
 
 /** Three hours of healthy operation. The clock starts at 0. */
 export const HEALTHY: Series = {
+  [gatewaySeries('ready')]: '1x180',
+  [gatewaySeries('problems')]: '0x180',
+  [gatewaySeries('connections')]: '800x180',
+  [gatewaySeries('max_connections')]: '1000x180',
+  [gatewaySeries('rejected_total')]: '7x180',
+  [gatewaySeries('serving', 'instance="g",cluster="source"')]: '1x180',
+  [gatewaySeries('serving', 'instance="g",cluster="destination"')]: '0x180',
+  [gatewaySeries('serving', 'instance="h",cluster="source"')]: '1x180',
   [series('up')]: '1x180',
   [series('process_start_time_seconds')]: '1x180',
   [series('etcd_syncer_source_connected')]: '1x180',
@@ -285,4 +297,14 @@ export const ALERT_CASES: readonly AlertCase[] = [
     alert: 'EtcdSyncerHistoryIncomplete',
     change: { [series('etcd_syncer_history_problem')]: '1x180' },
   },
+  {
+    alert: 'EtcdSyncerGatewayDown',
+    change: { [gatewaySeries('ready')]: '0x180', [gatewaySeries('problems')]: '1x180' },
+  },
+  {
+    alert: 'EtcdSyncerGatewaysDisagree',
+    change: { [gatewaySeries('serving', 'instance="i",cluster="destination"')]: '1x180' },
+  },
+  { alert: 'EtcdSyncerGatewayFull', change: { [gatewaySeries('connections')]: '950x180' } },
+  { alert: 'EtcdSyncerGatewayProblem', change: { [gatewaySeries('problems')]: '1x180' } },
 ];

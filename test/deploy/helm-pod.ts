@@ -12,10 +12,10 @@ export interface Pod {
   readonly variables: Readonly<Record<string, string>>;
 }
 
-export function podOf(all: readonly Resource[], ordinal = 0): Pod {
-  const text = find(all, 'ConfigMap').data?.['config.yaml'] ?? '';
+export function podOf(all: readonly Resource[], ordinal = 0, set?: string): Pod {
+  const text = find(all, 'ConfigMap', set).data?.['config.yaml'] ?? '';
   const variables: Record<string, string> = {};
-  for (const { name, value } of containerOf(all).env) {
+  for (const { name, value } of containerOf(all, set).env) {
     // The keys of passwordsSecret are optional, and a correct secret has one for each side with a user.
     const side = /_(SOURCE|DEST)_PASSWORD$/.exec(name)?.[1];
     if (side !== undefined && !text.includes(`${side.toLowerCase()}-user:`)) continue;

@@ -80,6 +80,6 @@ export function find(all: readonly Resource[], kind: string, name = 'east-etcd-s
   return found;
 }
 
-export function containerOf(all: readonly Resource[]): Container {
-  return find(all, 'StatefulSet').spec.template.spec.containers[0];
+export function containerOf(all: readonly Resource[], name?: string): Container {
+  return find(all, 'StatefulSet', name).spec.template.spec.containers[0];
 }

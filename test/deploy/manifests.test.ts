@@ -178,6 +178,18 @@ describe('systemd', () => {
     expect(dirname(dataDir.path)).toBe('/var/lib');
   });
 
+  test("the gateway's sample matches its unit, and takes its keys from the drop-in", () => {
+    const path = 'deploy/systemd/etcd-syncer-gateway.service';
+    const lines = readText(`${path}.d/credentials.conf`).matchAll(/^Environment=(\w+)=(.*)$/gm);
+    const environment = Object.fromEntries([...lines].map(match => match.slice(1)));
+    const config = loadConfig({ config: join(ROOT, 'deploy/systemd/gateway.yaml') }, environment);
+    expect(readText(path)).toContain(
+      `--data-dir=${config.dataDir.path.replace('/var/lib', '%S')}\n`,
+    );
+    for (const key of [config.sourceKey, config.destKey])
+      expect(key).toContain(`/run/credentials/${basename(path)}/`);
+  });
+
   test('every credential that is read is also loaded', () => {
     const used = [
       ...drops.matchAll(/^Environment=\w+=\/run\/credentials\/etcd-syncer\.service\/(\S+)$/gm),

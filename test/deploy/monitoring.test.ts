@@ -13,9 +13,9 @@ interface Rule {
 }
 
 const [file] = readYaml(ALERTS) as [
-  { readonly groups: readonly { readonly rules: readonly Rule[] }[] },
+  { readonly groups: readonly { readonly name: string; readonly rules: readonly Rule[] }[] },
 ];
-const rules = file.groups.flatMap(group => group.rules);
+const rules = file.groups.flatMap(group => group.rules.map(rule => ({ ...rule, job: group.name })));
 const dashboard = readDashboard();
 const runbook = readText('docs/runbooks.md');
 
@@ -76,7 +76,7 @@ describe('alert rules', () => {
       expect(['critical', 'warning', 'info']).toContain(rule.labels.severity);
       // Metrics of other jobs must not fire the alert.
       for (const { metric, matchers } of parsePromql(rule.expr).selectors) {
-        expect(matchers, metric).toContainEqual({ label: 'job', op: '=', value: 'etcd-syncer' });
+        expect(matchers, metric).toContainEqual({ label: 'job', op: '=', value: rule.job });
       }
     },
   );

@@ -1,13 +1,13 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { appendFileSync, cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parseAllDocuments } from 'yaml';
+import { UNITS } from '../../scripts/package/tree.ts';
 import { findProgram } from '../kit/find-program.ts';
 import { ROOT } from './files.ts';
 
-const UNIT = 'etcd-syncer.service';
 /** Highest acceptable exposure score from `systemd-analyze security`, on a scale of 0 to 100. */
 const MAX_EXPOSURE = 15;
 
@@ -91,11 +91,11 @@ describe('the manifests rendered by kustomize', { tags: ['kubectl'] }, () => {
  * Copies the unit and its drop-ins, points it at an existing node binary, and returns the copy's
  * path.
  */
-function unitCopy(): string {
+function unitCopy(unit: string): string {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-unit-'));
   onTestFinished(() => rmSync(dir, { recursive: true }));
   cpSync(join(ROOT, 'deploy/systemd'), dir, { recursive: true });
-  const path = join(dir, UNIT);
+  const path = join(dir, unit);
   writeFileSync(path, readFileSync(path, 'utf8').replace('/usr/bin/node', process.execPath));
   return path;
 }
@@ -103,27 +103,23 @@ function unitCopy(): string {
 /** Warnings about this unit. Warnings about the host's other units are ignored. */
 function unitWarnings(path: string): string[] {
   const { stdout, stderr } = spawnSync('systemd-analyze', ['verify', path], { encoding: 'utf8' });
-  return `${stdout}${stderr}`.split('\n').filter(line => line.includes(UNIT));
+  return `${stdout}${stderr}`.split('\n').filter(line => line.includes(basename(path)));
 }
 
-function unitPath(): string {
-  return join(ROOT, 'deploy/systemd', UNIT);
-}
-
-describe('the unit under systemd-analyze', { tags: ['systemd-analyze'] }, () => {
+describe.each(UNITS)('%s under systemd-analyze', { tags: ['systemd-analyze'] }, unit => {
   test('every setting is accepted, including those of the drop-ins', () => {
-    expect(unitWarnings(unitCopy())).toEqual([]);
+    expect(unitWarnings(unitCopy(unit))).toEqual([]);
   });
 
   test('an unknown setting is reported', () => {
-    const path = unitCopy();
-    appendFileSync(join(`${path}.d`, 'operators.conf'), 'ProtectClok=yes\n');
+    const path = unitCopy(unit);
+    appendFileSync(join(`${path}.d`, 'mistyped.conf'), '[Service]\nProtectClok=yes\n');
     expect(unitWarnings(path).join('\n')).toContain("Unknown key 'ProtectClok'");
   });
 
   test('the exposure score is within the limit', () => {
     const args = ['security', '--offline=true', `--threshold=${MAX_EXPOSURE}`, '--no-pager'];
-    const { status, stdout } = spawnSync('systemd-analyze', [...args, unitPath()], {
+    const { status, stdout } = spawnSync('systemd-analyze', [...args, unitCopy(unit)], {
       encoding: 'utf8',
     });
     expect(stdout).toContain('Overall exposure level');

@@ -19,7 +19,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { commitOf } from '../../scripts/commit.mjs';
 import { sha256, unpackFromNpm, unpackFromUrl } from '../../scripts/package/fetch.ts';
 import { withDependencies } from '../../scripts/package/lock-file.ts';
-import { packagedUnit } from '../../scripts/package/tree.ts';
+import { packagedUnit, UNITS } from '../../scripts/package/tree.ts';
 import { VERSION } from '../../src/base/version.ts';
 import { findProgram } from '../kit/find-program.ts';
 import { MAIN } from '../kit/main-file.ts';
@@ -118,8 +118,9 @@ describe('fetching', () => {
   });
 });
 
-test('the packaged unit differs only in the program that it starts', () => {
-  const unit = readText('deploy/systemd/etcd-syncer.service');
+test.each(UNITS)('the packaged %s differs only in the program that it starts', name => {
+  const unit = readText(`deploy/systemd/${name}`);
+  expect(readText('deploy/package/nfpm.yaml')).toContain(`dst: /usr/lib/systemd/system/${name}}`);
   expect(packagedUnit(unit).split('/usr/lib/etcd-syncer/bin/etcd-syncer')).toEqual(
     unit.split('/usr/bin/node /usr/lib/etcd-syncer/dist/cli/main.js'),
   );

@@ -130,6 +130,27 @@ loadBalancer:
   # $(POD_NAME) is expanded here too: `external-dns.alpha.kubernetes.io/hostname: $(POD_NAME).standby.example`.
   annotations: {}
 
+# Gateways give applications one address that follows the primary: NAME-gateway:2379. See docs/gateway.md. They use the endpoints,
+# client certificates, logins, image, placement and storage class from above.
+gateway:
+  enabled: false
+  # Installs the gateways and nothing else, for the site at which etcd-syncer does not replicate.
+  only: false
+  replicas: 2
+  # Options for the gateways alone, such as `max-connections`, or a `source-user` with fewer permissions. Overrides `config`.
+  config: {}
+  # Replaces `passwordsSecret` for the gateways.
+  passwordsSecret: ''
+  # Memory limit, which includes the kernel's socket buffers.
+  memoryMiB: 512
+  cpu: 250m
+  # Volume size per pod. A gateway stores a few kilobytes.
+  storageGiB: 1
+  # Makes the Service a load balancer, for applications outside this Kubernetes cluster.
+  loadBalancer:
+    enabled: false
+    annotations: {}
+
 # Without TLS, the peer ports do not authenticate their clients.
 networkPolicy:
   # Creates a NetworkPolicy. Setting `members` also creates it.
@@ -138,6 +159,8 @@ networkPolicy:
   members: []
   # Replica mode: the standby's members, which may reach the virtual members. Defaults to `members`.
   standbyMembers: []
+  # Applications that may reach the gateways. Required if there are gateways and a policy. Setting it creates the gateways' policy.
+  gatewayClients: []
   # Clients that may reach the HTTP port, besides the pods themselves.
   clients:
     - namespaceSelector:

@@ -2,8 +2,9 @@
 #   sed -i -E 's|^( *)runbook: docs/(.*)|&\n\1runbook_url: https://git.example/etcd-syncer/docs/\2|' alerts.yaml
 # The Helm chart adds them when `monitoring.docsUrl` is set.
 #
-# The scrape job must be named etcd-syncer. If one Prometheus monitors several pairs of clusters, add a
-# target label that identifies the pair, and include it in every `(job)` and `(job, ...)` below.
+# Each scrape job must be named like its group: etcd-syncer, and etcd-syncer-gateway for any gateways. If one Prometheus
+# monitors several pairs of clusters, add a target label that identifies the pair, and include it in every `(job)` and
+# `(job, ...)` below.
 groups:
   - name: etcd-syncer
     rules:
@@ -397,3 +398,41 @@ groups:
         annotations:
           summary: The history for undo and restore is failing, or shorter than its retention
           runbook: docs/runbooks.md#etcdsyncerhistoryincomplete
+
+  - name: etcd-syncer-gateway
+    rules:
+      - alert: EtcdSyncerGatewayDown
+        expr: up{job="etcd-syncer-gateway"} == 0 or etcd_syncer_gateway_ready{job="etcd-syncer-gateway"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The gateway {{ $labels.instance }} is down, or has no primary to forward to
+          runbook: docs/runbooks.md#etcdsyncergatewaydown
+
+      - alert: EtcdSyncerGatewaysDisagree
+        expr: sum by (job) (max by (job, cluster) (etcd_syncer_gateway_serving{job="etcd-syncer-gateway"})) > 1
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: Gateways are sending clients to both clusters
+          runbook: docs/runbooks.md#etcdsyncergatewaysdisagree
+
+      - alert: EtcdSyncerGatewayFull
+        expr: |
+          etcd_syncer_gateway_connections{job="etcd-syncer-gateway"} > 0.9 * etcd_syncer_gateway_max_connections{job="etcd-syncer-gateway"}
+          or increase(etcd_syncer_gateway_rejected_total{job="etcd-syncer-gateway"}[10m]) > 0
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: The gateway {{ $labels.instance }} is at or near its connection limit
+          runbook: docs/runbooks.md#etcdsyncergatewayfull
+
+      - alert: EtcdSyncerGatewayProblem
+        expr: |
+          etcd_syncer_gateway_problems{job="etcd-syncer-gateway"} > 0
+          and etcd_syncer_gateway_ready{job="etcd-syncer-gateway"} == 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: Clients of the gateway {{ $labels.instance }} may not survive a failover
+          runbook: docs/runbooks.md#etcdsyncergatewayproblem

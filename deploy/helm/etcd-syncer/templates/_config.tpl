@@ -2,7 +2,7 @@
 The program's configuration, and what the other templates derive from it.
 
 `helm upgrade --reuse-values` does not add the defaults of a newer chart. So sourceKind, mode, zookeeper, standby, switchover, tls.standbyPeer,
-maintenance, historyRetention, networkPolicy.enabled and networkPolicy.standbyMembers may be missing, and every template has to allow for that.
+maintenance, historyRetention, gateway, and networkPolicy's enabled, standbyMembers and gatewayClients may be missing, and every template has to allow for that.
 */}}
 
 {{- define "sourceKind" -}}

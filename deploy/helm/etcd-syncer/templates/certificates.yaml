@@ -4,7 +4,7 @@
 {{- $switchoverHost := ternary (include "switchoverHost" .) "" (eq (include "mode" .) "replica") }}
 {{- /* Without a certificate of their own, the virtual members present the learner's. */}}
 {{- $standbySide := ternary "peer" "standbyPeer" (empty (include "secretOf" (dict "root" . "side" "standbyPeer"))) }}
-{{- range $side, $tls := .Values.tls }}
+{{- range $side, $tls := ternary .Values.tls (pick .Values.tls "source" "destination") (not (.Values.gateway).only) }}
 {{- if and $tls.issuer (not $tls.secret) }}
 ---
 apiVersion: cert-manager.io/v1

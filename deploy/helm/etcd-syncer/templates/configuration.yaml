@@ -1,3 +1,4 @@
+{{- if not (.Values.gateway).only }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -19,4 +20,5 @@ metadata:
   labels: {{- include "labels" . | nindent 4 }}
 data:
   token: {{ dig "data" "token" (randAlphaNum 48 | b64enc) ($made | default dict) }}
+{{- end }}
 {{- end }}

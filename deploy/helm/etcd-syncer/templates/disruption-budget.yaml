@@ -1,4 +1,4 @@
-{{- if gt (int .Values.replicas) 1 }}
+{{- if and (gt (int .Values.replicas) 1) (not (.Values.gateway).only) }}
 # Evict one pod at a time, so that another can take over. A pod that is not ready does not block a node drain.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,34 +1,38 @@
 {{- with .Values.monitoring }}
 {{- if .enabled }}
 {{- $name := include "name" $ }}
+{{- /* The scrape job of each group of alerts. Prometheus names it after the Service, so each release gets its own alerts. */}}
+{{- $jobs := dict }}
+{{- if not ($.Values.gateway).only }}{{ $_ := set $jobs "etcd-syncer" $name }}{{ end }}
+{{- if include "hasGateway" $ }}{{ $_ := set $jobs "etcd-syncer-gateway" (print $name "-gateway-pods") }}{{ end }}
+{{- range $group, $job := $jobs }}
+{{- $isGateway := eq $group "etcd-syncer-gateway" }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
-  name: {{ $name }}
+  name: {{ $job }}
   labels:
     {{- include "labels" $ | nindent 4 }}
-    {{- with .labels }}
+    {{- with $.Values.monitoring.labels }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
 spec:
   selector:
     matchLabels:
-      {{- include "selector" $ | nindent 6 }}
+      {{- include (ternary "gatewaySelector" "selector" $isGateway) $ | nindent 6 }}
       app.kubernetes.io/component: metrics
   endpoints:
     - port: http
       path: /metrics
       interval: 15s
-      {{- if eq (include "scheme" $) "https" }}
+      {{- if and (eq (include "scheme" $) "https") (not $isGateway) }}
       scheme: https
       # The certificate names the pods, but Prometheus scrapes them by IP address.
       tlsConfig:
         insecureSkipVerify: true
       {{- end }}
 ---
-{{- /* Prometheus names the job after the Service, so each release gets its own alerts. */}}
-{{- $job := printf "job=%q,namespace=%q" $name $.Release.Namespace }}
-{{- $rules := $.Files.Get "monitoring/alerts.yaml" | replace "job=\"etcd-syncer\"" $job | fromYaml }}
+{{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
@@ -40,7 +44,9 @@ metadata:
     {{- end }}
 spec:
   groups:
-    {{- range $rules.groups }}
+    {{- range $group := ($.Files.Get "monitoring/alerts.yaml" | fromYaml).groups }}
+    {{- if hasKey $jobs .name }}
+    {{- $matchers := printf "job=%q,namespace=%q" (get $jobs .name) $.Release.Namespace }}
     - name: {{ .name }}
       rules:
         {{- range .rules }}
@@ -50,11 +56,13 @@ spec:
         {{- $url := .annotations.runbook | replace "docs/" (printf "%s/" (trimSuffix "/" $.Values.monitoring.docsUrl)) }}
         {{- $_ := set .annotations "runbook_url" $url }}
         {{- end }}
+        {{- $_ := set . "expr" (replace (printf "job=%q" $group.name) $matchers .expr) }}
         - {{- toYaml . | nindent 10 }}
         {{- end }}
         {{- end }}
     {{- end }}
-{{- if .dashboard }}
+    {{- end }}
+{{- if and .dashboard (not ($.Values.gateway).only) }}
 ---
 apiVersion: v1
 kind: ConfigMap

@@ -1,5 +1,5 @@
 {{- with .Values.networkPolicy }}
-{{- if or .enabled .members }}
+{{- if and (or .enabled .members) (not ($.Values.gateway).only) }}
 {{- $deployment := include "deployment" $ | fromYaml }}
 {{- $ports := .etcdPorts | default list }}
 {{- if eq $deployment.sourceKind "zookeeper" }}

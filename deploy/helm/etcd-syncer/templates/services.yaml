@@ -1,3 +1,4 @@
+{{- if not (.Values.gateway).only }}
 {{- $name := include "name" . }}
 {{- $deployment := include "deployment" . | fromYaml }}
 apiVersion: v1
@@ -121,5 +122,6 @@ spec:
       targetPort: switchover-{{ $j }}
     {{- end }}
     {{- end }}
+{{- end }}
 {{- end }}
 {{- end }}

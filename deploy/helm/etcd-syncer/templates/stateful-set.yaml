@@ -1,3 +1,4 @@
+{{- if not (.Values.gateway).only }}
 {{- $name := include "name" . }}
 {{- $deployment := include "deployment" . | fromYaml }}
 {{- $sides := list "source" "peer" "destination" "standbyPeer" }}
@@ -24,16 +25,7 @@ spec:
         checksum/config: {{ include "config" . | sha256sum }}
     spec:
       serviceAccountName: {{ $name }}
-      automountServiceAccountToken: false
-      {{- with .Values.imagePullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.nodeSelector }}
-      nodeSelector: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- with .Values.tolerations }}
-      tolerations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      {{- include "podSettings" . | nindent 6 }}
       # Keep the pods on separate nodes, so that one node failure cannot stop them all.
       affinity:
         podAntiAffinity:
@@ -49,18 +41,9 @@ spec:
                   matchLabels: {{- include "selector" . | nindent 20 }}
       # Draining takes up to 10 s. If the learner was promoted to a voter, removing it takes up to 15 s more.
       terminationGracePeriodSeconds: 45
-      securityContext:
-        runAsNonRoot: true
-        runAsUser: 65532
-        runAsGroup: 65532
-        fsGroup: 65532
-        fsGroupChangePolicy: OnRootMismatch
-        seccompProfile:
-          type: RuntimeDefault
       containers:
         - name: etcd-syncer
-          image: {{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- include "containerSettings" . | nindent 10 }}
           {{- if .Values.maintenance }}
           # Idles, so that commands can use the pod's volume and ports. Process 1 ignores SIGTERM unless it has a handler.
           command: [node, --eval, "process.on('SIGTERM', () => process.exit()); setInterval(() => {}, 60_000)"]
@@ -105,16 +88,8 @@ spec:
             {{- end }}
             - name: NODE_OPTIONS
               value: --max-old-space-size={{ div (mul .Values.memoryMiB 5) 8 }}
-            {{- range $variable, $key := dict "SOURCE" "source" "DEST" "destination" }}
-            {{- if $.Values.passwordsSecret }}
-            - name: ETCD_SYNCER_{{ $variable }}_PASSWORD
-              valueFrom:
-                secretKeyRef:
-                  name: {{ $.Values.passwordsSecret }}
-                  key: {{ $key }}
-                  # A cluster without auth needs no password.
-                  optional: true
-            {{- end }}
+            {{- with .Values.passwordsSecret }}
+            {{- include "passwordVariables" . | trim | nindent 12 }}
             {{- end }}
           ports:
             {{- if $deployment.hasLearner }}
@@ -168,11 +143,6 @@ spec:
               memory: {{ div .Values.memoryMiB 2 }}Mi
             limits:
               memory: {{ add .Values.memoryMiB (ternary 512 0 $deployment.keepsHistory) }}Mi
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities:
-              drop: [ALL]
           volumeMounts:
             - name: data
               mountPath: /data
@@ -228,3 +198,4 @@ spec:
         resources:
           requests:
             storage: {{ .Values.storageGiB }}Gi
+{{- end }}

@@ -1,3 +1,4 @@
+{{- if not (.Values.gateway).only }}
 {{- /* Renders nothing. Rejects invalid combinations of values; values.schema.json validates individual values. */}}
 {{- $deployment := include "deployment" . | fromYaml }}
 {{- $config := include "config" . | fromYaml }}
@@ -124,4 +125,5 @@
 {{- /* An ingress rule with an empty `from` would admit everyone. */}}
 {{- if and $deployment.hasLearner (or $policy.enabled $policy.standbyMembers) (not $policy.members) }}
 {{- fail "networkPolicy.members is required: list the source's members, which must reach the learner on port 2390" }}
+{{- end }}
 {{- end }}
