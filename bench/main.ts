@@ -14,6 +14,7 @@ import { clientLatency } from './scenarios/client-latency.ts';
 import { endurance } from './scenarios/endurance.ts';
 import { failover } from './scenarios/failover.ts';
 import { firstCopy } from './scenarios/first-copy.ts';
+import { gateway } from './scenarios/gateway.ts';
 import { growth } from './scenarios/growth.ts';
 import { history } from './scenarios/history.ts';
 import { kubernetes } from './scenarios/kubernetes.ts';
@@ -43,6 +44,7 @@ const SCENARIOS: readonly Scenario[] = [
   clientLatency,
   replicaSeeding,
   failover,
+  gateway,
   twoSites,
   firstCopy,
   lostSite,

@@ -53,6 +53,15 @@ export class PipelinedCalls {
     this.#socket.destroy();
   }
 
+  /** Stops reading responses, as a client that hangs does. */
+  pause(): void {
+    this.#socket.pause();
+  }
+
+  resume(): void {
+    this.#socket.resume();
+  }
+
   async call(path: string, request: Uint8Array): Promise<Buffer> {
     const bytes = PREFIX_BYTES + request.length;
     if (bytes > MAX_FRAME_BYTES) throw new Error(`${path}: the request does not fit one frame`);

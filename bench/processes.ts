@@ -42,7 +42,11 @@ export function runSyncer(
   };
 }
 
-export async function runTool(program: string, args: readonly string[]): Promise<Running> {
+export async function runTool(
+  program: string,
+  args: readonly string[],
+  stopSignal: NodeJS.Signals = 'SIGKILL',
+): Promise<Running> {
   const startedMs = nowMs();
   const env = { PATH: process.env.PATH, ETCDCTL_API: '3' };
   const child = spawn(program, args, { stdio: ['ignore', 'ignore', 'pipe'], env });
@@ -63,7 +67,7 @@ export async function runTool(program: string, args: readonly string[]): Promise
     startedMs,
     async [Symbol.asyncDispose]() {
       stopMonitoring();
-      child.kill('SIGKILL');
+      child.kill(stopSignal);
       await exited;
     },
   };
