@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { limitHeapGrowth } from '../base/util/heap.ts';
+import { keepHeapSmall } from '../base/util/heap.ts';
 import { contextOf } from '../config/context.ts';
 import { serveGateway } from '../gateway/serve.ts';
 import { addOptions, configOf } from './options/command-options.ts';
@@ -18,7 +18,7 @@ export function gatewayCommand(parent: Command): void {
     .description("forward clients' connections to whichever cluster is the primary")
     .addHelpText('after', EXAMPLES)
     .action(async options => {
-      limitHeapGrowth();
+      keepHeapSmall();
       const config = configOf(options);
       // The commands in its messages are for the service's host, so they get none of its flags.
       const logger = createServiceLogger({ ...config, serviceFlags: {} });

@@ -20,6 +20,15 @@ export function limitHeapGrowth(): void {
 }
 
 /**
+ * For a process that allocates little, but holds many sockets. V8 would take their survival as a
+ * reason to grow, and keep those of past connections for long.
+ */
+export function keepHeapSmall(): void {
+  setFlagsFromString('--heap-growing-percent=30');
+  setFlagsFromString('--semi-space-growth-factor=1');
+}
+
+/**
  * V8 reads --max-semi-space-size only at startup, but the growth factor at each collection. It
  * shrinks the space when idle, so growth must be allowed again then.
  */

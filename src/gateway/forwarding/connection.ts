@@ -11,6 +11,8 @@ export const HOLD_MS = 20_000;
 
 export interface ConnectionOwner {
   readonly pool: BufferPool;
+  readonly countSent: (bytes: number) => void;
+  readonly countReceived: (bytes: number) => void;
   onForwarding(connection: Connection): void;
   onConnectFailed(connection: Connection, target: Target, error: Error): void;
   onHoldExpired(connection: Connection): void;
@@ -41,16 +43,8 @@ export class Connection {
     return this.#target;
   }
 
-  get sentBytes(): number {
-    return this.#client.bytesRead;
-  }
-
-  get receivedBytes(): number {
-    return this.#member?.bytesRead ?? 0;
-  }
-
   connect(target: Target): void {
-    const responses = new Pump(this.#owner.pool);
+    const responses = new Pump(this.#owner.pool, this.#owner.countReceived);
     const member = dial(target, responses.onread);
     this.#member = member;
     this.#target = target;
@@ -84,7 +78,7 @@ export class Connection {
   #forward(member: Socket, responses: Pump): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    const requests = new Pump(this.#owner.pool);
+    const requests = new Pump(this.#owner.pool, this.#owner.countSent);
     const client = readThrough(requests, this.#client);
     this.#client = client;
     requests.start(client, member);

@@ -5,7 +5,7 @@ import { listenOn } from '../../base/net/listen.ts';
 import { Connection, type ConnectionOwner } from './connection.ts';
 import { connectionsWithinFileLimit } from './file-limit.ts';
 import { BufferPool } from './pump.ts';
-import { isSameTarget, SOCKET_OPTIONS, type Target, Targets } from './targets.ts';
+import { SOCKET_OPTIONS, type Target, Targets } from './targets.ts';
 
 export type { Target };
 
@@ -32,10 +32,6 @@ export interface ForwarderStats extends Readonly<Counters> {
   /** Includes those that are waiting. */
   readonly open: number;
   readonly waiting: number;
-  readonly targets: readonly (Target & {
-    readonly isReachable: boolean;
-    readonly connections: number;
-  })[];
 }
 
 /** Spreads TCP connections over the targets that it is given, and holds them while it has none. */
@@ -48,7 +44,6 @@ export class Forwarder {
   /** Held, or with a connect in flight. */
   readonly #waiting = new Set<Connection>();
   readonly #forwarding = new Set<Connection>();
-  /** The bytes are those of closed connections. */
   readonly #counters: Counters = {
     accepted: 0,
     rejected: 0,
@@ -60,6 +55,12 @@ export class Forwarder {
   };
   readonly #owner: ConnectionOwner = {
     pool: new BufferPool(),
+    countSent: bytes => {
+      this.#counters.sentBytes += bytes;
+    },
+    countReceived: bytes => {
+      this.#counters.receivedBytes += bytes;
+    },
     onForwarding: connection => {
       this.#waiting.delete(connection);
       this.#forwarding.add(connection);
@@ -75,7 +76,7 @@ export class Forwarder {
     },
     onClosed: connection => {
       this.#waiting.delete(connection);
-      if (this.#forwarding.delete(connection)) addBytes(this.#counters, connection);
+      this.#forwarding.delete(connection);
     },
   };
   #limit: number;
@@ -124,15 +125,8 @@ export class Forwarder {
   }
 
   stats(): ForwarderStats {
-    const counters = { ...this.#counters };
-    for (const connection of this.#forwarding) addBytes(counters, connection);
-    const targets = this.#targets.all.map(target => ({
-      ...target,
-      isReachable: this.#targets.isUsable(target),
-      connections: this.#connectedTo(other => isSameTarget(other, target)).length,
-    }));
     const waiting = this.#waiting.size;
-    return { ...counters, limit: this.#limit, open: this.#open, waiting, targets };
+    return { ...this.#counters, limit: this.#limit, open: this.#open, waiting };
   }
 
   /** Stops listening, and resets every connection. */
@@ -184,9 +178,4 @@ export class Forwarder {
     this.#counters.disconnected++;
     connection.reset();
   }
-}
-
-function addBytes(counters: Counters, { sentBytes, receivedBytes }: Connection): void {
-  counters.sentBytes += sentBytes;
-  counters.receivedBytes += receivedBytes;
 }

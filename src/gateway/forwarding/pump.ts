@@ -22,7 +22,7 @@ export class BufferPool {
 
 /**
  * Moves the bytes of one direction. It reads again only when the kernel has taken the last read, so
- * a peer that does not read costs no memory. `pipe` would queue up to 128 KiB for each such peer.
+ * a peer that does not read needs no more buffers. `pipe` would queue 128 KiB or more for each.
  */
 export class Pump {
   /** The option for the socket that is read. */
@@ -32,11 +32,13 @@ export class Pump {
   };
   readonly #small = Buffer.allocUnsafe(SMALL_BYTES);
   readonly #pool: BufferPool;
+  readonly #count: (bytes: number) => void;
   #large: Buffer | undefined;
   #from!: Socket;
   #to!: Socket;
 
-  constructor(pool: BufferPool) {
+  constructor(pool: BufferPool, count: (bytes: number) => void) {
+    this.#count = count;
     this.#pool = pool;
   }
 
@@ -55,6 +57,7 @@ export class Pump {
 
   /** Returns false to stop reading. */
   #forward(length: number, buffer: Uint8Array): boolean {
+    this.#count(length);
     // A full buffer means that more is waiting.
     const isFull = length === buffer.length;
     const spent = isFull ? undefined : this.#large;

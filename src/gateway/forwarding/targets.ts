@@ -61,10 +61,6 @@ export class Targets {
     this.#onRecovered = onRecovered;
   }
 
-  get all(): readonly Target[] {
-    return [...this.#targets.values()];
-  }
-
   replace(targets: readonly Target[]): void {
     this.#targets = new Map(targets.map(target => [keyOf(target), target]));
     for (const key of this.#probes.keys()) if (!this.#targets.has(key)) this.#stopProbing(key);
@@ -77,7 +73,7 @@ export class Targets {
   }
 
   next(): Target | undefined {
-    const usable = this.all.filter(target => this.isUsable(target));
+    const usable = [...this.#targets.values()].filter(target => this.isUsable(target));
     return usable.length === 0 ? undefined : usable[this.#turn++ % usable.length];
   }
 
