@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { TlsSource } from '../base/tls/tls.ts';
 import { Condition } from '../base/util/condition.ts';
+import { startRepeating } from '../base/util/pause.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
 import { PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
 import type { Context } from '../config/context.ts';
+import { CertificateWatch } from './certificate-watch.ts';
 import type { Forwarder, Target } from './forwarding/forwarder.ts';
 import { isSameTarget } from './forwarding/targets.ts';
 import { type BySide, bySide, type Memory } from './memory.ts';
@@ -27,6 +29,7 @@ export class Gateway implements AsyncDisposable {
   readonly #forwarder: Forwarder;
   readonly #file: StateFile;
   readonly #readers: BySide<ClusterReader>;
+  readonly #certificates: CertificateWatch;
   readonly #changed = new Condition();
   #hasNews = false;
   #route: Route;
@@ -53,6 +56,7 @@ export class Gateway implements AsyncDisposable {
     this.#context = context;
     this.#forwarder = forwarder;
     this.#file = file;
+    this.#certificates = new CertificateWatch(addressOf(config.listenAddr).host);
     this.#route = suspended(state.memory, 'it is starting');
     this.#readers = bySide(
       side =>
@@ -78,6 +82,7 @@ export class Gateway implements AsyncDisposable {
     // The cluster that responds first may be a primary that was replaced while the gateway was down.
     while (!signal.aborted && PAIR_SIDES.some(side => this.#readers[side].isStarting))
       await this.#waitForNews();
+    await using _comparing = startRepeating(() => this.#compareCertificates(), TICK_MS);
     while (!signal.aborted) {
       await this.#update();
       await this.#waitForNews();
@@ -97,7 +102,7 @@ export class Gateway implements AsyncDisposable {
       route: this.#route,
       members: bySide(side => this.#readers[side].status),
       stats: this.#forwarder.stats(),
-      problems: [this.#file.problem],
+      problems: [this.#file.problem, ...this.#certificates.problems],
     });
   }
 
@@ -108,6 +113,15 @@ export class Gateway implements AsyncDisposable {
   async #waitForNews(): Promise<void> {
     await this.#changed.until(() => this.#hasNews, { timeoutMs: TICK_MS });
     this.#hasNews = false;
+  }
+
+  #compareCertificates(): Promise<void> {
+    const clusters = PAIR_SIDES.map(side => ({
+      endpoints: this.#readers[side].status.map(({ url }) => url),
+      files: clientFilesOf(OPTION_PREFIX[side], this.#context.config),
+    }));
+    // A ZooKeeper source has no members here.
+    return this.#certificates.update(clusters.filter(({ endpoints }) => endpoints.length > 0));
   }
 
   async #update(): Promise<void> {

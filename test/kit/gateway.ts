@@ -5,7 +5,7 @@ import type { PairSide } from '../../src/clusters/primary/decide.ts';
 import type { GatewayStatus } from '../../src/gateway/status.ts';
 import type { EtcdCluster } from './cluster.ts';
 import { freePort } from './ports.ts';
-import { Program } from './program.ts';
+import { type Build, Program } from './program.ts';
 import { until } from './until.ts';
 
 /** A restartable `etcd-syncer gateway` on loopback. */
@@ -29,9 +29,9 @@ export class GatewayProcess implements AsyncDisposable {
     this.program = new Program(this.#args);
   }
 
-  async restart(): Promise<void> {
+  async restart(build: Build = {}): Promise<void> {
     await this.program.kill();
-    this.program = new Program(this.#args);
+    this.program = new Program(this.#args, {}, build);
   }
 
   async get(path: string): Promise<string> {
