@@ -13,6 +13,8 @@ export interface DrillOptions {
   readonly changes: number;
   /** Length of the uninterrupted destination outage, in seconds. */
   readonly outage: number;
+  /** Seconds from the loss of a site to the failover. */
+  readonly deciding: number;
   /**
    * Number of windows in which the source's write rate is measured, both with and without
    * etcd-syncer.

@@ -2,6 +2,7 @@
 import { writeFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
 import { binariesFor } from '../kit/binaries.ts';
+import { applications } from './applications/drill.ts';
 import { check } from './check.ts';
 import { controlPlane, controlPlaneSwitchover } from './control-plane/drill.ts';
 import { etcdctl } from './etcdctl.ts';
@@ -47,6 +48,7 @@ const DRILLS: readonly Drill[] = [
   leases,
   passwords,
   patroni,
+  applications,
   kubernetes,
   replicaKills,
   replicaPromotions,
@@ -73,6 +75,7 @@ const OPTIONS = {
   shutdowns: { type: 'string', default: '10' },
   changes: { type: 'string', default: '10' },
   outage: { type: 'string', default: '60' },
+  deciding: { type: 'string', default: '90' },
   windows: { type: 'string', default: '8' },
   window: { type: 'string', default: '5' },
   apart: { type: 'boolean', default: false },
@@ -108,6 +111,7 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --shutdowns <n>        SIGTERMs of the active instance (10)
   --changes <n>          leader changes at the source (10)
   --outage <seconds>     length of the uninterrupted destination outage (60)
+  --deciding <seconds>   time from the loss of a site to the failover in applications (90)
   --windows <n>          measurement windows, both with and without etcd-syncer (8)
   --window <seconds>     length of a window (5)
   --apart                pin the source and the load to one CPU, and the rest to another
@@ -124,7 +128,8 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --episodes <n>         episodes for each lifecycle seed (8)
   --life <text>          lifecycle conditions to fix, such as mode=mirror, and any steps to replay;
                          network=sites runs it on two sites with real network faults, as root
-  --timeout <seconds>    time after which lifecycle takes a pair to be stuck (120)
+  --timeout <seconds>    time after which lifecycle takes a pair to be stuck, and applications
+                         a client (120)
   --parts <pattern>      run only the parts whose name matches this regular expression, such as
                          replica-new in the pods drill
   --seed <n>             the first seed (1)
@@ -158,6 +163,7 @@ async function main(): Promise<number> {
     shutdowns: count(values.shutdowns, 'shutdowns'),
     changes: count(values.changes, 'changes'),
     outage: count(values.outage, 'outage'),
+    deciding: count(values.deciding, 'deciding'),
     windows: count(values.windows, 'windows'),
     window: count(values.window, 'window'),
     apart: values.apart,

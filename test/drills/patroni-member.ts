@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { existsSync, readFileSync, readlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { killOnExit, runOnExit } from '../kit/at-end.ts';
-import { freePort } from '../kit/ports.ts';
+import { LOOPBACK, type Machine, type Port } from '../kit/machine.ts';
 import type { PatroniPrograms } from './patroni-programs.ts';
 
 export const SCOPE = 'drill';
@@ -16,23 +16,41 @@ export class PatroniMember {
   readonly name: string;
   readonly port: number;
   readonly #programs: PatroniPrograms;
-  readonly #restPort: number;
+  readonly #machine: Machine;
+  readonly #restPort: Port;
   readonly #dir: string;
   readonly #unregisterCleanup: () => void;
   #child: ChildProcess | undefined;
   output = '';
 
-  private constructor(programs: PatroniPrograms, name: string, dir: string, ports: number[]) {
+  private constructor(
+    programs: PatroniPrograms,
+    name: string,
+    dir: string,
+    machine: Machine,
+    ports: { readonly sql: Port; readonly rest: Port },
+  ) {
     this.#programs = programs;
     this.name = name;
     this.#dir = dir;
-    [this.port = 0, this.#restPort = 0] = ports;
+    this.#machine = machine;
+    this.port = ports.sql.own;
+    this.#restPort = ports.rest;
     this.#unregisterCleanup = runOnExit(this.#killPostgres);
   }
 
-  static async create(programs: PatroniPrograms, name: string): Promise<PatroniMember> {
+  static async create(
+    programs: PatroniPrograms,
+    name: string,
+    machine: Machine = LOOPBACK,
+  ): Promise<PatroniMember> {
     const dir = (await programs.run('mktemp', ['-d', join(programs.dir, `${name}-XXXXXX`)])).trim();
-    return new PatroniMember(programs, name, dir, [await freePort(), await freePort()]);
+    const ports = { sql: await machine.openPort(5432), rest: await machine.openPort(8008) };
+    return new PatroniMember(programs, name, dir, machine, ports);
+  }
+
+  get isRunning(): boolean {
+    return this.#child?.exitCode === null && this.#child.signalCode === null;
   }
 
   get config(): string {
@@ -44,18 +62,29 @@ export class PatroniMember {
    * @param etcd the only etcd URL that Patroni uses; member discovery is off
    */
   configure(etcd: string): void {
-    const address = `127.0.0.1:${this.port}`;
-    const rest = `127.0.0.1:${this.#restPort}`;
-    const trusted = ['all', 'replication'].map(what => `host ${what} all 127.0.0.1/32 trust`);
+    this.configureWith({ etcd3: { host: new URL(etcd).host, use_proxies: true } });
+  }
+
+  /** @param settings top-level sections of patroni.yml, among them `etcd3` */
+  configureWith(settings: object): void {
+    const addresses = (port: number): object => ({
+      listen: `${this.#machine.listenAddress}:${port}`,
+      connect_address: `${this.#machine.advertised[0]}:${port}`,
+    });
+    const trusted = ['all', 'replication'].map(what => `host ${what} all all trust`);
     const config = {
       scope: SCOPE,
       name: this.name,
-      restapi: { listen: rest, connect_address: rest },
-      etcd3: { host: new URL(etcd).host, use_proxies: true },
+      restapi: addresses(this.#restPort.own),
+      watchdog: { mode: 'off' },
+      ...settings,
       bootstrap: { dcs: DCS, initdb: [{ encoding: 'UTF8' }] },
       postgresql: {
-        listen: address,
-        connect_address: address,
+        ...addresses(this.port),
+        use_pg_rewind: true,
+        use_unix_socket: true,
+        use_unix_socket_repl: true,
+        basebackup: [{ checkpoint: 'fast' }],
         data_dir: join(this.#dir, 'data'),
         bin_dir: this.#programs.postgres,
         pgpass: join(this.#dir, 'pgpass'),
@@ -63,18 +92,17 @@ export class PatroniMember {
         // With mmap, a killed server leaves its shared memory in its own folder rather than in
         // /dev/shm.
         parameters: { unix_socket_directories: this.#dir, dynamic_shared_memory_type: 'mmap' },
-        pg_hba: ['local all all trust', ...trusted],
+        pg_hba: ['local all all trust', 'local replication all trust', ...trusted],
       },
     };
     writeFileSync(this.config, JSON.stringify(config), { mode: 0o644 });
   }
 
   start(): void {
-    const [program, args] = this.#programs.command(this.#programs.patroni('patroni'), [
-      this.config,
-    ]);
+    const command = this.#programs.command(this.#programs.patroni('patroni'), [this.config]);
+    const inFolder = ['env', `--chdir=${this.#dir}`];
+    const [program = '', ...args] = [...this.#machine.launcher, ...inFolder, ...command.flat()];
     const child = spawn(program, args, {
-      cwd: this.#dir,
       env: this.#programs.environment,
       stdio: ['ignore', 'pipe', 'pipe'],
     });
@@ -89,15 +117,23 @@ export class PatroniMember {
 
   /** Queries the role health check that Patroni offers to load balancers. */
   async is(role: 'primary' | 'replica'): Promise<boolean> {
-    const response = await fetch(`http://127.0.0.1:${this.#restPort}/${role}`);
+    const response = await fetch(`http://127.0.0.1:${this.#restPort.local}/${role}`);
     await response.text();
     return response.ok;
+  }
+
+  /** Changes the cluster's settings, which this member writes to etcd. */
+  async editConfig(changes: object): Promise<void> {
+    const request = { method: 'PATCH', body: JSON.stringify(changes) };
+    const response = await fetch(`http://127.0.0.1:${this.#restPort.local}/config`, request);
+    const text = await response.text();
+    if (!response.ok) throw new Error(`Patroni answered ${response.status}: ${text}`);
   }
 
   /** Stops Patroni as systemd does. PostgreSQL stops with it, unless the cluster is paused. */
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
     const child = this.#child;
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
+    if (child === undefined || !this.isRunning) return;
     const exited = once(child, 'exit');
     child.kill(signal);
     await exited;

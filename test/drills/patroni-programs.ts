@@ -5,6 +5,8 @@ import { delimiter, join } from 'node:path';
 import { runCommand } from '../kit/run-command.ts';
 
 const PATRONI = ['patroni[etcd3]==4.1.5', 'psycopg[binary]==3.3.10'];
+/** A virtual environment that already has those packages. */
+const VENV = process.env.PATRONI_VENV;
 /** Debian installs the servers here, by major version, and not on the PATH. */
 const DEBIAN = '/usr/lib/postgresql';
 
@@ -48,6 +50,7 @@ export class PatroniPrograms {
     const programs = new PatroniPrograms(dir, postgres);
     try {
       if (AS_POSTGRES.length > 0) await runCommand('chown', ['postgres:postgres', dir]);
+      if (VENV !== undefined) return programs;
       await programs.run(found, ['-m', 'venv', join(dir, 'venv')]);
       await programs.run(programs.patroni('pip'), ['install', '--quiet', ...PATRONI]);
     } catch (error) {
@@ -59,7 +62,7 @@ export class PatroniPrograms {
 
   /** The path of a program in the virtual environment. */
   patroni(name: string): string {
-    return join(this.dir, 'venv', 'bin', name);
+    return join(VENV ?? join(this.dir, 'venv'), 'bin', name);
   }
 
   /** Builds a command line that runs as the folder's owner. */

@@ -47,11 +47,11 @@ export async function zooKeeperJars(version: string): Promise<string> {
 const CLIENT = fileURLToPath(new URL('Client.java', import.meta.url));
 
 /**
- * Returns the directory with Client.java compiled against these jars. It is cached because
+ * Returns the directory with a Java file compiled against these jars. It is cached because
  * compiling takes longer than most tests.
  */
-export async function clientClasses(jars: string): Promise<string> {
-  const hash = createHash('sha256').update(`${JAVA}\n`).update(readFileSync(CLIENT)).digest('hex');
+export async function clientClasses(jars: string, source: string = CLIENT): Promise<string> {
+  const hash = createHash('sha256').update(`${JAVA}\n`).update(readFileSync(source)).digest('hex');
   const folder = `${jars}-client-${hash.slice(0, 16)}`;
   if (existsSync(folder)) return folder;
   return await withBuildLock(`${folder}.lock`, async () => {
@@ -59,7 +59,7 @@ export async function clientClasses(jars: string): Promise<string> {
     const workDir = await mkdtemp(`${folder}-making-`);
     const compiler = ['-m', 'jdk.compiler/com.sun.tools.javac.Main', '-proc:none'];
     const path = (await readdir(jars)).map(name => join(jars, name)).join(delimiter);
-    await runCommand(JAVA ?? 'java', [...compiler, '-cp', path, '-d', workDir, CLIENT]);
+    await runCommand(JAVA ?? 'java', [...compiler, '-cp', path, '-d', workDir, source]);
     await rename(workDir, folder);
     return folder;
   });
@@ -89,7 +89,8 @@ export async function dubboJars(): Promise<string> {
 /** Group, name, version. */
 type Artifact = readonly string[];
 
-async function jarsIn(
+/** Returns the folder, after filling it from Maven Central unless it exists. */
+export async function jarsIn(
   folder: string,
   dependencies: readonly Artifact[],
   pinned: readonly Artifact[] = [],
