@@ -6,7 +6,7 @@ import type { ClientSurvey } from '../clusters/clients/survey.ts';
 import { mayBeSimple } from '../clusters/clients/tokens.ts';
 import type { Config } from '../config/options.ts';
 import { quote } from '../etcd/wire/describe.ts';
-import type { Choice, Facts, Source } from './plan.ts';
+import type { Choice, Facts, Source } from './facts.ts';
 
 /* Decides what the source's applications need from the mode, and from a promotion. It does no I/O. */
 

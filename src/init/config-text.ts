@@ -1,7 +1,7 @@
 import { stringify } from 'yaml';
 import { printable } from '../base/util/printable.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
-import type { Choice } from './plan.ts';
+import type { Choice } from './facts.ts';
 
 const HEADER =
   'Written by `etcd-syncer init`. The keys are flag names: see docs/reference/options.md.';

@@ -6,7 +6,8 @@ import {
   switchoverAdvertiseUrls,
 } from '../config/own-urls.ts';
 import { addressesOf } from '../replica/setup/preflight.ts';
-import { type Cluster, type Facts, peerUrlsOf } from './plan.ts';
+import type { Cluster, Facts } from './facts.ts';
+import { peerUrlsOf } from './plan.ts';
 
 /** Lists the TCP connections that a configuration needs, one rule per line. */
 export function firewallRules(

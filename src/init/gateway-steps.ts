@@ -2,7 +2,7 @@ import { dirname, join, parse } from 'node:path';
 import { shellQuote } from '../base/util/shell-quote.ts';
 import { ETCDCTL_VARIABLES, type Side } from '../config/load.ts';
 import { type Config, environmentName } from '../config/options.ts';
-import type { Facts } from './plan.ts';
+import type { Facts } from './facts.ts';
 import { SIDES } from './request.ts';
 
 /* The commands that start a gateway for a new pair, with a login that reads no application data. Pure. */

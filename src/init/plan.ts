@@ -2,80 +2,18 @@ import { isIPv6 } from 'node:net';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Configuration } from '../base/model/configuration.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
-import type { ClientSurvey } from '../clusters/clients/survey.ts';
-import type { TokenKind } from '../clusters/clients/tokens.ts';
 import type { Side } from '../config/load.ts';
-import { type Config, environmentName, OPTIONS, type OptionName } from '../config/options.ts';
+import { environmentName, OPTIONS, type OptionName } from '../config/options.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { requireCompatibleVersions } from '../replica/cluster/versions.ts';
 import { choosePromotion, mirrorCosts } from './applications.ts';
-import type { Identity } from './certificates.ts';
 import { usualPeerHost } from '../replica/membership/locate-standby.ts';
-import { chooseEndpoints, isLoopback, isSecure, type Reach } from './endpoints.ts';
+import { chooseEndpoints, isLoopback, isSecure } from './endpoints.ts';
+import type { Choice, Cluster, Facts } from './facts.ts';
 import { missingPki, missingUser, type Settings, SIDE_NAMES, SIDES } from './request.ts';
 
 /* Decides the configuration from facts about both clusters and this host. It does no I/O. */
-
-export interface Contents {
-  readonly version: string;
-  readonly revision: number;
-  readonly wasWritten: boolean;
-  readonly hasKeys: boolean;
-  readonly isKubernetes: boolean;
-  /** A program that would promote or remove etcd-syncer's members. */
-  readonly manager: string | undefined;
-}
-
-export interface Cluster extends Reach {
-  readonly clusterId: bigint;
-  /** True if it has virtual members. Nothing else is then read from it. */
-  readonly isStandby: boolean;
-  readonly hasAuth: boolean;
-  /** Unknown without the root role. */
-  readonly contents?: Contents | undefined;
-}
-
-export interface Source extends Cluster {
-  /** What its clients do; undefined if that could not be read. */
-  readonly usage?: (ClientSurvey & { readonly tokens: TokenKind }) | undefined;
-}
-
-export interface Destination extends Cluster {
-  /** Describes keys that are in the way, and did not come from this source. */
-  readonly foreignKeys?: string | undefined;
-  readonly maxTxnOps?: number;
-  readonly maxRequestBytes?: number | undefined;
-}
-
-export interface Host {
-  /** This host's addresses on the routes to each cluster's peer URLs. */
-  readonly addresses: Readonly<Record<Side, readonly string[]>>;
-  /** The first of enough free ports for the learner and the virtual members. */
-  readonly peerPort: number;
-  readonly httpListen: string;
-  readonly dataDir: string;
-}
-
-export interface Facts {
-  /** What the operator set. */
-  readonly given: Settings;
-  /** The same, parsed and with the defaults. */
-  readonly config: Config;
-  readonly source: Source;
-  readonly dest: Destination;
-  readonly host: Host;
-  /** The files made for each cluster that has a PKI folder. */
-  readonly identities: Readonly<Partial<Record<Side, Identity>>>;
-  /** Why a plan for replica mode has failed its checks. */
-  readonly replicaFailure?: string;
-}
-
-/** Related settings, and the reason for them. It may explain why there are none. */
-export interface Choice {
-  readonly reason: string;
-  readonly settings: Settings;
-}
 
 export interface Plan {
   /** The reasons for the main choices. */

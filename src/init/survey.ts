@@ -23,7 +23,7 @@ import { checkDestinationContents } from '../mirror/preflight/destination.ts';
 import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
 import { urlsBehind } from './endpoints.ts';
-import type { Cluster, Contents, Destination, Source } from './plan.ts';
+import type { Cluster, Contents, Destination, Source } from './facts.ts';
 import { missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 /* Reads the facts that plan.ts decides from, through the client ports. */

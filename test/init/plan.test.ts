@@ -4,8 +4,9 @@ import type { ByteString } from '../../src/base/model/bytes.ts';
 import { classifyLeasedKeys } from '../../src/clusters/clients/leased-keys.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
+import type { Contents, Destination, Facts } from '../../src/init/facts.ts';
 import { firewallRules } from '../../src/init/firewall.ts';
-import { type Contents, type Destination, type Facts, plan } from '../../src/init/plan.ts';
+import { plan } from '../../src/init/plan.ts';
 import type { Settings } from '../../src/init/request.ts';
 
 const EMPTY: Contents = {

@@ -13,7 +13,7 @@ import { configWarnings } from '../../config/warnings.ts';
 import { firewallRules } from '../../init/firewall.ts';
 import { gatewaySteps } from '../../init/gateway-steps.ts';
 import type { Outcome } from '../../init/init.ts';
-import type { Cluster } from '../../init/plan.ts';
+import type { Cluster } from '../../init/facts.ts';
 import { type InitFlags, SIDE_NAMES, SIDES } from '../../init/request.ts';
 import { LOCAL_CONFIG } from '../../pair/find/candidates.ts';
 import { modeOf } from '../modes.ts';
