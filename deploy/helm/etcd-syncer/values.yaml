@@ -55,6 +55,7 @@ switchover:
 historyRetention: ''
 
 # Any other option, by flag name, such as `dest-prefix: copy/`. Overrides what the chart sets. See docs/reference/options.md.
+# The options of a promotion go here too, such as `lease-grace: 180s`. See docs/configuration.md.
 config: {}
 
 # Build the image from deploy/Dockerfile, and push it to a registry that your nodes can reach.
