@@ -130,6 +130,10 @@ export const METRICS = {
       "After a promotion, 1 for the old source's state: unreachable, fenced, writable, standby, replaced or unknown.",
       'state',
     ),
+    etcd_syncer_promotion_leases: gauge(
+      'Leases that are followed after a promotion, by outcome: waiting, alive, revoked, gone, unknown.',
+      'outcome',
+    ),
   }),
   ...appliesTo(APPLIES.mirror, {
     etcd_syncer_entries_total: counter(
@@ -179,10 +183,6 @@ export const METRICS = {
     ),
     etcd_syncer_check_failures_total: counter(
       'Scheduled checks that failed to complete or were inconclusive.',
-    ),
-    etcd_syncer_promotion_leases: gauge(
-      'Leases that still had a raised TTL after a promotion, by outcome: waiting, alive, revoked, gone, unknown.',
-      'outcome',
     ),
     etcd_syncer_overlay_bytes: gauge(
       'Approximate memory used by changes that the destination has not yet confirmed.',

@@ -145,6 +145,9 @@ function encodeOpening(opening: OpeningProgress): object {
     bump_to: opening.bumpTo,
     keeps_history: opening.keepsHistory,
     lease_grace: opening.leaseGrace,
+    lease_grace_prefixes: opening.leaseGracePrefixes?.length
+      ? opening.leaseGracePrefixes
+      : undefined,
     lease_limit: opening.leaseLimit,
     leases_settled: opening.areLeasesSettled,
   };
@@ -200,6 +203,7 @@ const OPENING = z
     bump_to: NATURAL.optional(),
     keeps_history: z.boolean().optional(),
     lease_grace: NATURAL,
+    lease_grace_prefixes: z.array(z.string()).optional(),
     lease_limit: NATURAL.optional(),
     leases_settled: z.boolean(),
   })
@@ -215,6 +219,7 @@ const OPENING = z
       bumpTo: fields.bump_to,
       keepsHistory: fields.keeps_history,
       leaseGrace: fields.lease_grace,
+      leaseGracePrefixes: fields.lease_grace_prefixes,
       leaseLimit: fields.lease_limit,
       areLeasesSettled: fields.leases_settled,
     }),

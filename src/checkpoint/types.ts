@@ -144,6 +144,8 @@ export interface OpeningProgress {
   readonly keepsHistory?: boolean | undefined;
   /** Seconds added to each lease's TTL, to give its owner time to switch to the destination. */
   readonly leaseGrace: number;
+  /** Limits the grace to leases with a key under one of these. */
+  readonly leaseGracePrefixes?: readonly string[] | undefined;
   /**
    * Time limit in seconds for recreating leases before the destination is opened to clients;
    * undefined means the default.

@@ -1,14 +1,20 @@
 import type { Logger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatSeconds } from '../../base/util/units.ts';
-import type { LeaseCounts, PromotionStatus } from '../../server/promotion/types.ts';
-import { describeStepProgress, type StepProgress } from '../../server/promotion/types.ts';
+import { describeGrace, type LeaseCounts } from '../../clusters/inherited-leases/report.ts';
+import type { PromotionStatus } from '../../server/promotion/types.ts';
+import {
+  describeStep,
+  describeStepProgress,
+  type StepProgress,
+} from '../../server/promotion/types.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { drawLine, type Screen } from '../terminal/screen.ts';
 import { completionText, interimText } from './report.ts';
 
 /** Interval between log lines about the progress of one step. */
 const PROGRESS_MS = 2_000;
+const LEASE_PROGRESS_MS = 10_000;
 /**
  * The last step, 'settling leases', waits to see which leases clients renew, and revokes the
  * others. If it takes longer than this, an interim report is printed, so that the operator need not
@@ -56,6 +62,9 @@ export class PromotionPrinter implements Disposable {
       const text = promotion.dry_run ? 'promotion dry run' : 'promoting';
       this.#logger.info({ step, confirmed, committed, ...progress }, text);
       this.#loggedMs = nowMs;
+    } else if (step === 'settling leases' && nowMs - this.#loggedMs > LEASE_PROGRESS_MS) {
+      this.#logger.info({ ...promotion.leases }, describeGrace(promotion) ?? describeStep(step));
+      this.#loggedMs = nowMs;
     }
     this.#explainWait(promotion);
     const isLong = step === 'settling leases' && nowMs - this.#stepStartedMs > SETTLING_MS;
@@ -92,13 +101,13 @@ export class PromotionPrinter implements Disposable {
     this.#screen.write('\n');
   }
 
-  #draw({ step, progress, leases }: PromotionStatus): void {
+  #draw(promotion: PromotionStatus): void {
+    const { step, progress, leases } = promotion;
     if (step === 'done' || step === 'refused') return;
     const shownProgress = progress ?? (leases === undefined ? undefined : leaseProgress(leases));
-    drawLine(
-      this.#screen,
-      `  ${step}${shownProgress === undefined ? '' : `: ${describeStepProgress(shownProgress)}`}`,
-    );
+    const detail =
+      describeGrace(promotion) ?? (shownProgress && describeStepProgress(shownProgress));
+    drawLine(this.#screen, `  ${step}${detail === undefined ? '' : `: ${detail}`}`);
   }
 
   /** Prints text on its own lines, after clearing any step that is drawn at the cursor. */

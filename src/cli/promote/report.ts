@@ -1,6 +1,7 @@
 import { isAboutDestination, isErrorCode } from '../../base/errors/error-codes.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatEntries } from '../../base/util/units.ts';
+import { describeGrace, leaseRows } from '../../clusters/inherited-leases/report.ts';
 import { isPromotionComplete, outcomeOf } from '../../server/promotion/outcome.ts';
 import {
   describeStep,
@@ -15,8 +16,7 @@ import { describeRestart } from '../../server/restarts/types.ts';
  *
  * Some field names of the status are fixed by the JSON API. `hindrances` are the blockers, and
  * `seat` describes the learner. `complete` is unset until clients can switch, and then says whether
- * the destination has every write that the source acknowledged. `leases` counts the leases whose
- * TTL had been raised at the destination to survive an outage of etcd-syncer.
+ * the destination has every write that the source acknowledged.
  */
 
 type Row = readonly [name: string, value: string | undefined];
@@ -88,6 +88,7 @@ export function promotionText(status: PromotionStatus, url?: string): string {
     ],
     ['learner', status.seat],
     ['leases', status.leases && leasesText(status.leases)],
+    ...leaseRows(status),
   ];
   // A promotion that ended before it contacted the source or the standby has no positions.
   const all: readonly Row[] = [['instance', url], ...(status.cluster_id === '0' ? [] : positions)];
@@ -114,6 +115,8 @@ export function standbyOnlyText(status: PromotionStatus): string {
     ['data', revision === 0 ? undefined : `as of source revision ${revision}`],
     ['revision', destination_revision === 0 ? undefined : `destination at ${destination_revision}`],
     ['learner', status.seat],
+    ['leases', status.leases && leasesText(status.leases)],
+    ...leaseRows(status),
   ]);
 }
 
@@ -152,7 +155,12 @@ function reportText(status: PromotionStatus, all: readonly Row[], refusal?: stri
  */
 export function interimText(status: PromotionStatus): string {
   const warningLines = status.warnings.map(issue => `  warning: ${issueText(issue)}`);
-  return [headline(status), ...warningLines, ...restartLines(status)].map(printable).join('\n');
+  const grace = describeGrace(status);
+  const graceLines =
+    grace === undefined ? [] : [`  grace: ${grace}; clients need not wait for that`];
+  return [headline(status), ...warningLines, ...restartLines(status), ...graceLines]
+    .map(printable)
+    .join('\n');
 }
 
 /** The warnings come first, since some of them say what to do before any client moves. */
@@ -236,10 +244,18 @@ function sourceText(status: PromotionStatus): string {
   return `${source_answers ? 'responding' : 'not reporting its position'}${silence}`;
 }
 
-function leasesText(counts: NonNullable<PromotionStatus['leases']>): string {
+function leasesText(counts: NonNullable<PromotionStatus['leases']>): string | undefined {
   const { watched, alive, revoked, gone, unknown } = counts;
-  const rest = unknown === 0 ? '' : `, ${unknown} left to expire`;
-  return `${watched} had a raised TTL: ${alive} refreshed, ${revoked} revoked, ${gone} gone${rest}`;
+  if (watched === 0) return undefined;
+  const waiting = watched - alive - revoked - gone - unknown;
+  const parts = Object.entries({
+    renewed: alive,
+    'not renewed': revoked,
+    gone,
+    'left to expire': unknown,
+    'not decided yet (see `etcd-syncer status`)': waiting,
+  });
+  return parts.flatMap(([outcome, count]) => (count > 0 ? `${count} ${outcome}` : [])).join(', ');
 }
 
 function issueText({ code, text }: PromotionIssue): string {

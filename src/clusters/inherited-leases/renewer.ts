@@ -71,6 +71,11 @@ export class Renewer implements Disposable {
     return performance.now() - this.#progressMs > FAILING_MS;
   }
 
+  add(id: bigint): void {
+    if (!this.#options.leases.has(id)) this.#due.add(id);
+    this.#options.leases.add(id);
+  }
+
   [Symbol.dispose](): void {
     clearInterval(this.#timer);
     this.#streams.stop();

@@ -3,7 +3,9 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
+import { promotionOf } from '../../checkpoint/opening.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { hasGrace } from '../../clusters/inherited-leases/grace.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ReplicationConfig } from '../../config/options/replication.ts';
 import type { TxnLimits } from '../../config/txn-limits.ts';
@@ -16,6 +18,7 @@ import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import { type ConfirmedState, leasedKeys } from '../writer/leases/lease-recovery.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
+import { deletePages } from '../writer/leases/ttl-pages.ts';
 import { LeaseTtlRestorer } from './lease-ttl-restorer.ts';
 import { PromotedPairs } from './promoted-pairs.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
@@ -112,7 +115,13 @@ export class PromotionLeases {
    * the destination is open to clients.
    */
   async clear(): Promise<void> {
+    const { replication, checkpoint, checkpointKey, retry } = this.#options;
     await this.#restorer.clear();
+    // A rehearsing standby may still be promoted with --standby-only.
+    if (promotionOf(checkpoint))
+      await retry("delete the source's TTLs", () =>
+        deletePages(replication.destination.client, checkpointKey),
+      );
   }
 
   /**
@@ -247,19 +256,20 @@ export function raisedLeases(
 }
 
 /**
- * Counts the leases that will expire at the destination before --lease-grace is over. Restored
- * leases do not count, because they are kept alive through the grace period.
+ * Counts the leases that will expire at the destination before --lease-grace is over. Those with
+ * their source TTL do not count, because they are kept alive through the grace period.
  */
 export function leasesCutShort(
   { storage, destination }: PromotionPipeline,
-  { leaseGrace, leaseLimit }: PromotionRequest,
+  request: PromotionRequest,
   scope: LeaseScope,
 ): number {
-  if (leaseGrace === 0) return 0;
-  return scope.neededLeases(storage.state.confirmedReader).filter(([id, { ttl }]) => {
-    const destinationTtl = destination.leases.ttlOf(id, ttl);
-    const willBeRestored = destinationTtl > ttl && leaseLimit > 0;
-    return !willBeRestored && ttl + leaseGrace > destinationTtl;
+  const { leaseGrace, leaseLimit } = request;
+  if (leaseGrace === 0 || leaseLimit > 0) return 0;
+  const state = storage.state.confirmedReader;
+  return scope.neededLeases(state).filter(([id, { ttl }]) => {
+    const extra = destination.leases.ttlOf(id, ttl) - ttl;
+    return extra > 0 && extra < leaseGrace && hasGrace(request, scope.destinationKeys(id, state));
   }).length;
 }
 

@@ -18,6 +18,7 @@ export function newRecord(facts: PromotionFacts, request: PromotionRequest): Ope
     keepsHistory: request.skipCompaction || undefined,
     openMs: undefined,
     leaseGrace: request.leaseGrace,
+    leaseGracePrefixes: request.leaseGracePrefixes,
     leaseLimit: Math.ceil(request.leaseLimit),
     areLeasesSettled: false,
   };

@@ -4,6 +4,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
 import type { Checkpoint, OpenedCheckpoint } from '../../checkpoint/types.ts';
+import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
@@ -88,7 +89,7 @@ export class MirrorPromotion {
   #retireText: string | undefined;
   /** Time from the start of the promotion until the destination opened to clients. */
   #seconds: number | undefined;
-  #leaseCounts: PromotionStatus['leases'];
+  #leaseReport: (() => LeaseReport) | undefined;
   #restoredLeases: ReadonlyMap<bigint, number> = new Map();
   #keepaliveDelays: ReadonlyMap<bigint, number> = new Map();
   #sideChecks: Promise<void> | undefined;
@@ -176,7 +177,7 @@ export class MirrorPromotion {
       promoted_before: this.isOpen ? this.#openedMs === undefined : undefined,
       seat: this.#retireText,
       seconds: this.#seconds,
-      leases: this.#leaseCounts,
+      ...this.#leaseReport?.(),
       error: error && { code: error.code, message: error.message },
     };
   }
@@ -317,8 +318,9 @@ export class MirrorPromotion {
         keepaliveDelays: this.#keepaliveDelays,
         floorSeconds: config.leaseTtlFloor,
         retry: (what, attempt) => this.#retry(what, attempt, signal),
-        onProgress: counts => {
-          this.#leaseCounts = counts;
+        keysOf: id => scope.destinationKeys(id, state.confirmedReader),
+        onStart: report => {
+          this.#leaseReport = report;
         },
         logger: this.#context.logger,
         signal,
@@ -477,12 +479,13 @@ export class MirrorPromotion {
     const { rehearsal } = this.request;
     const retired = rehearsal ? keepLearner : startRetiring(replication, this.#readiness, signal);
     const store = this.#store(client);
+    const graceSeconds = this.#recorded?.opening?.leaseGrace ?? 0;
     const leases = new PromotionLeases({
       replication,
       config,
       checkpointKey: store.key,
       checkpoint: this.#recorded,
-      graceSeconds: this.#recorded?.opening?.leaseGrace ?? 0,
+      graceSeconds,
       logger,
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       signal,
@@ -498,7 +501,7 @@ export class MirrorPromotion {
     const scope = this.#leaseScope(this.#recorded);
     const raised = raisedLeases(replication, scope);
     this.#readiness.record({ leasesRaised: raised.length });
-    const ttl = config.leaseTtlFloor + WITNESS_RESERVE_SECONDS;
+    const ttl = config.leaseTtlFloor + graceSeconds + WITNESS_RESERVE_SECONDS;
     const isComplete = lost === 0;
     // Each attempt records a new opening time. Clients cannot connect before one succeeds, so
     // counting TTLs from a failed attempt would revoke their leases too early.

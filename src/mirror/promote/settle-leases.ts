@@ -2,11 +2,11 @@ import type { Logger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { pause } from '../../base/util/pause.ts';
+import { Grace } from '../../clusters/inherited-leases/grace.ts';
+import type { LeaseCounts } from '../../clusters/inherited-leases/report.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseKeys, revokeLease } from '../../etcd/client/leases.ts';
-import type { LeaseCounts } from '../../server/promotion/types.ts';
-import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 
 /*
  * The last step of a promotion. During replication, leases at the destination are "raised" to at
@@ -49,6 +49,8 @@ export interface SettleOptions {
   /** --lease-ttl-floor: the minimum to which TTLs are raised. It may have been higher when a lease was granted. */
   readonly floorSeconds: number;
   readonly graceSeconds: number;
+  /** The leases that get the grace; undefined = all of them. */
+  readonly graced?: ReadonlySet<bigint>;
   /**
    * When the destination opened to clients, that is, when they were told to switch, on the clock of
    * `now`.
@@ -59,6 +61,7 @@ export interface SettleOptions {
   readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
   readonly signal: AbortSignal;
   readonly onProgress: (counts: LeaseCounts) => void;
+  readonly onUnrenewed?: (id: bigint, ttl: number) => void;
 }
 
 interface TrackedLease {
@@ -81,7 +84,8 @@ export async function settleLeases(options: SettleOptions): Promise<LeaseCounts>
   const atOrAboveFloor: TrackedLease[] = [];
   for (const [id, { ttl }] of leases) {
     const slackMs = SLACK_MS + (restored.has(id) ? restored.size * SLACK_PER_RESTORED_MS : 0);
-    const dueMs = openMs + (ttl + graceSeconds) * 1_000 + slackMs;
+    const grace = options.graced?.has(id) === false ? 0 : graceSeconds;
+    const dueMs = openMs + (ttl + grace) * 1_000 + slackMs;
     (ttl < floorSeconds ? raised : atOrAboveFloor).push({ id, ttl, dueMs });
   }
   const counts = { watched: 0, alive: 0, revoked: 0, gone: 0, unknown: 0 };
@@ -178,8 +182,8 @@ class LeaseSettler {
         this.#counts.unknown += 1;
         return;
       }
-      if (verdict === 'abandoned') await this.#revoke(lease.id);
-      if (verdict === 'ended') this.#counts.revoked += 1;
+      if (verdict === 'abandoned') await this.#revoke(lease);
+      if (verdict === 'ended') this.#onUnrenewed(lease);
       if (verdict === 'alive') this.#counts.alive += 1;
       if (verdict === 'gone') this.#counts.gone += 1;
       if (verdict === 'unsure') this.#counts.unknown += 1;
@@ -224,11 +228,16 @@ class LeaseSettler {
     return keys === undefined || !ownsKeys(keys);
   }
 
-  async #revoke(id: bigint): Promise<void> {
+  async #revoke(lease: TrackedLease): Promise<void> {
     const { client, retry } = this.#options;
-    const existed = await retry('revoke a lease', () => revokeLease(client, id));
-    if (existed) this.#counts.revoked += 1;
+    const existed = await retry('revoke a lease', () => revokeLease(client, lease.id));
+    if (existed) this.#onUnrenewed(lease);
     else this.#counts.gone += 1;
+  }
+
+  #onUnrenewed({ id, ttl }: TrackedLease): void {
+    this.#counts.revoked += 1;
+    this.#options.onUnrenewed?.(id, ttl);
   }
 }
 
@@ -271,8 +280,8 @@ export function classifyLease(
 }
 
 /**
- * Keeps leases alive for the --lease-grace that their owners have to find the destination. Each
- * then has its full TTL left. If the process exits earlier, each keeps what its last keepalive gave it.
+ * Keeps restored leases alive for some seconds, after which each has its full TTL left. Without
+ * any, only those with a LONG_TTL still need a keepalive.
  *
  * @param restored ID to TTL in seconds, as granted by the destination
  */
@@ -283,16 +292,7 @@ export async function keepThroughGrace(
   logger: Logger,
   signal: AbortSignal,
 ): Promise<void> {
-  const leases = new Map([...restored].filter(([, ttl]) => graceSeconds > 0 || ttl >= LONG_TTL));
-  if (leases.size === 0) return;
-  // A lease that is gone was revoked by its owner.
-  const keeper = new LeaseKeeper(client, 0, logger, () => undefined);
-  try {
-    for (const [id, ttl] of leases) keeper.trackGranted(id, ttl);
-    keeper.start();
-    await pause(graceSeconds * 1_000, signal);
-    await keeper.renew([...leases.keys()], signal);
-  } finally {
-    keeper.stop();
-  }
+  using grace = new Grace(client, logger, performance.now() + graceSeconds * 1_000);
+  for (const [id, ttl] of restored) if (graceSeconds > 0 || ttl >= LONG_TTL) grace.add(id);
+  await grace.finish(signal);
 }

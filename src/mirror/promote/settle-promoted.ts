@@ -1,7 +1,18 @@
 import type { Logger } from '../../base/logger.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
+import { inParallel } from '../../base/util/in-parallel.ts';
 import type { OpenedCheckpoint, Promoted } from '../../checkpoint/types.ts';
+import { Grace, hasGrace } from '../../clusters/inherited-leases/grace.ts';
+import { logSettled, UNWATCHED_TTL } from '../../clusters/inherited-leases/lease-watch.ts';
+import { nameLease } from '../../clusters/inherited-leases/name-lease.ts';
+import {
+  type LeaseCounts,
+  type LeaseReport,
+  MAX_NAMED_LEASES,
+  type NamedLease,
+} from '../../clusters/inherited-leases/report.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { revokeLease } from '../../etcd/client/leases.ts';
+import { leaseTimes, revokeLease } from '../../etcd/client/leases.ts';
 import type { PromotionRecordStore } from './promotion-record-store.ts';
 import { keepThroughGrace, type SettleOptions, settleLeases } from './settle-leases.ts';
 import { witnessGrantedAtMs } from './witness.ts';
@@ -13,11 +24,10 @@ import { witnessGrantedAtMs } from './witness.ts';
  * its source TTL plus --lease-grace.
  */
 
+const LOOKUPS_IN_FLIGHT = 64;
+
 interface SettlePromotedOptions
-  extends Pick<
-    SettleOptions,
-    'restored' | 'ownsKeys' | 'floorSeconds' | 'retry' | 'onProgress' | 'signal'
-  > {
+  extends Pick<SettleOptions, 'restored' | 'ownsKeys' | 'floorSeconds' | 'retry' | 'signal'> {
   readonly client: EtcdClient;
   readonly store: PromotionRecordStore;
   /** The promotion record: the progress of the promotion, as stored at the destination. */
@@ -31,6 +41,10 @@ interface SettlePromotedOptions
   readonly keepaliveDelays: ReadonlyMap<bigint, number>;
   /** Returns the replicated leases, with their source TTLs. */
   readonly leases: () => SettleOptions['leases'];
+  /** A lease's replicated keys, as the destination names them. */
+  readonly keysOf: (id: bigint) => Iterable<ByteString>;
+  /** Called once, with a function that returns the current report. */
+  readonly onStart: (report: () => LeaseReport) => void;
   readonly logger: Logger;
 }
 
@@ -40,28 +54,16 @@ interface SettlePromotedOptions
  * done in the promotion record, and returns the checkpoint that contains it.
  */
 export async function settlePromoted(options: SettlePromotedOptions): Promise<OpenedCheckpoint> {
-  const { client, store, promoted, restored, retry, onProgress, logger, signal } = options;
-  const { leaseGrace, witness } = promoted;
+  const { client, store, promoted, retry, logger } = options;
+  const { witness } = promoted;
   const openMs = options.openedMs ?? (await recoverOpenTime(options));
   if (openMs === undefined) {
     logger.warn(
       'cannot determine when the destination opened to clients: abandoned leases are left to expire',
     );
   }
-  const settling = settleLeases({
-    ...options,
-    leases: openMs === undefined ? [] : options.leases(),
-    graceSeconds: leaseGrace,
-    openMs: openMs ?? 0,
-    now,
-  });
-  const [counts] = await Promise.all([
-    settling,
-    keepThroughGrace(restored, leaseGrace, client, logger, signal),
-    keepUntilOwnersRenew(options),
-  ]);
-  onProgress(counts);
-  logger.info({ ...counts }, 'settled the leases');
+  const leases = openMs === undefined ? [] : [...options.leases()];
+  const counts = await settleWithGrace(options, leases, openMs ?? 0);
   // The pair that is promoted last needs the witness for the leases that were left to it.
   const keepsWitness = promoted.keys !== undefined && counts.unknown > 0;
   const updated = await retry('record that the leases are settled', () =>
@@ -70,6 +72,63 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Op
   if (witness !== undefined && !keepsWitness)
     await retry('revoke a lease', () => revokeLease(client, witness));
   return updated;
+}
+
+async function settleWithGrace(
+  options: SettlePromotedOptions,
+  leases: readonly (readonly [bigint, { readonly ttl: number }])[],
+  openMs: number,
+): Promise<LeaseCounts> {
+  const { client, promoted, keysOf, retry, logger, signal } = options;
+  const graced = new Set(leases.map(([id]) => id).filter(id => hasGrace(promoted, keysOf(id))));
+  const endMs = openMs + promoted.leaseGrace * 1_000;
+  using grace = new Grace(client, logger, endMs);
+  const unrenewed: NamedLease[] = [];
+  let progress: LeaseCounts | undefined;
+  const report = (): LeaseReport => ({
+    leases: progress,
+    lease_grace: grace.status,
+    unrenewed_leases: [...unrenewed],
+  });
+  options.onStart(report);
+
+  const restored = new Map(options.restored);
+  for (const id of restored.keys()) if (graced.has(id)) grace.add(id);
+  // Other leases have their source TTL too: an earlier process restored it, or it was never raised.
+  const others = leases
+    .filter(([id]) => graced.has(id) && !restored.has(id))
+    .toSorted(([, a], [, b]) => a.ttl - b.ttl);
+  await inParallel(others, LOOKUPS_IN_FLIGHT, async ([id, { ttl }]) => {
+    const { granted } = await retry("read a lease's TTL", () => leaseTimes(client, id));
+    if (granted > ttl) return;
+    if (now() < endMs) grace.add(id);
+    if (ttl < UNWATCHED_TTL) restored.set(id, ttl);
+  });
+
+  const settling = settleLeases({
+    ...options,
+    leases,
+    restored,
+    graced,
+    graceSeconds: promoted.leaseGrace,
+    openMs,
+    now,
+    onProgress: current => {
+      progress = current;
+    },
+    onUnrenewed: (id, ttl) => {
+      if (unrenewed.length < MAX_NAMED_LEASES) unrenewed.push(nameLease(id, ttl, keysOf(id)));
+    },
+  });
+  const [counts] = await Promise.all([
+    settling,
+    grace.finish(signal),
+    keepThroughGrace(options.restored, 0, client, logger, signal),
+    keepUntilOwnersRenew(options),
+  ]);
+  progress = counts;
+  logSettled(logger, report());
+  return counts;
 }
 
 /** Keeps shared leases alive until owners that switched earlier have seen the restored TTL. */

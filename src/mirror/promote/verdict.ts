@@ -1,5 +1,6 @@
 import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatCountOf, formatEntries } from '../../base/util/units.ts';
+import { suggestGrace } from '../../clusters/inherited-leases/grace.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
@@ -55,6 +56,7 @@ export function evaluatePromotion(
       ...unappliedAuthWarnings(facts),
       ...(request.rehearsal ? skippedTtlWarnings : raisedTtlWarnings)(facts, request),
       ...graceWarnings(facts),
+      ...graceAdvice(facts, request),
     ],
   };
 }
@@ -281,8 +283,13 @@ function skippedTtlWarnings(
   return [{ text }];
 }
 
+function graceAdvice(facts: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
+  if (facts.isSourceAnswering || facts.leasesRaised === 0 || facts.endedAt !== undefined) return [];
+  return suggestGrace(request, facts.msSinceCaughtUp).map(text => ({ text }));
+}
+
 function graceWarnings({ leasesCutShort: count }: PromotionFacts): PromotionIssue[] {
   if (count === 0) return [];
-  const text = `${formatCountOf(count, 'lease')} will expire before --lease-grace is over: without a keepalive, a lease lasts for the --lease-ttl-floor that it was granted with, or for its source TTL if that is longer`;
+  const text = `${formatCountOf(count, 'lease')} will expire before --lease-grace is over: without a keepalive, a lease lasts for the --lease-ttl-floor that it was granted with`;
   return [{ text }];
 }

@@ -12,6 +12,7 @@ import type { CommitOptions } from './guarded-commits.ts';
 import { type CommitStats, GuardedCommits } from './guarded-commits.ts';
 import { type ConfirmedState, LeaseRecovery } from './leases/lease-recovery.ts';
 import { LeaseScope } from './leases/lease-scope.ts';
+import { TtlRecorder } from './leases/ttl-recorder.ts';
 import { PacedCommits } from './paced-commits.ts';
 import type { DestinationParts } from './parts.ts';
 import { AuthScope } from './planner/auth-scope.ts';
@@ -78,6 +79,7 @@ export class DestinationWriter {
   readonly #abort = new AbortController();
   readonly #lostLeases = new Set<bigint>();
   readonly #authRecheck: AuthRecheck;
+  readonly #ttls: TtlRecorder;
   readonly #queue = new EntryQueue();
   readonly #standalonePut: StandalonePut;
   readonly #paced: PacedCommits;
@@ -122,6 +124,7 @@ export class DestinationWriter {
       signal: this.#abort.signal,
       onDue: () => this.#wake?.(),
     });
+    this.#ttls = new TtlRecorder(options, this.#commits, () => this.#wake?.());
     this.#recovery = new LeaseRecovery(options, {
       commits: this.#commits,
       queuedTtl: id => this.#queue.leaseTtl(id),
@@ -213,6 +216,7 @@ export class DestinationWriter {
    */
   async reconcileLeases(state: ConfirmedState): Promise<void> {
     await this.#exclusively('at-end', () => this.#recovery.reconcile(state));
+    this.#ttls.schedule();
     if (!this.#abort.signal.aborted) this.#options.leases.start();
   }
 
@@ -230,6 +234,7 @@ export class DestinationWriter {
       this.#recovery.setState(target.state);
       return seeding.run();
     });
+    this.#ttls.schedule();
     return seeding.report;
   }
 
@@ -279,6 +284,7 @@ export class DestinationWriter {
     const { leases } = this.#options;
     if (ttls.length === 0 && !leases.hasTooShort) return;
     const isIdle = await this.drain(Number.POSITIVE_INFINITY);
+    this.#ttls.schedule();
     const leftTooShort = leases.takeTooShort();
     if (!isIdle || !this.consistent || this.checkpoint?.opening !== undefined) return;
     const short = ttls.filter(({ id, ttl }) => !leases.isLongEnough(leases.ttlOf(id, ttl), ttl));
@@ -383,6 +389,7 @@ export class DestinationWriter {
   stop(): void {
     this.#abort.abort();
     this.#options.leases.stop();
+    this.#ttls.stop();
     this.#wake?.();
     this.#queue.onStopped();
     this.#idleOrEnded.notify();
@@ -414,13 +421,20 @@ export class DestinationWriter {
     await this.#sendAlone(planned);
   }
 
-  /** The work to do before the next batch, if any: a lease recovery, an auth recheck or a job. */
+  /** The work to do before the next batch, if any: a lease recovery, an auth recheck, a job, or storing TTLs. */
   get #priorityWork(): (() => Promise<void>) | undefined {
     if (this.#lostLeases.size > 0) return () => this.#recoverLostLeases();
     if (this.#isAuthRecheckDue) return () => this.#recheckAuth();
     const isAtEnd = this.#queue.entries.length === 0;
     const job = this.#jobs.find(({ when }) => when === 'next' || isAtEnd);
-    return job && (() => this.#runJob(job));
+    return job ? () => this.#runJob(job) : this.#ttlWork;
+  }
+
+  get #ttlWork(): (() => Promise<void>) | undefined {
+    const { state } = this.#recovery;
+    if (!(this.#ttls.isDue && state && this.consistent) || this.checkpoint?.opening)
+      return undefined;
+    return () => this.#stateUpdated.then(() => this.#ttls.run(state));
   }
 
   /** Waits for work, and refreshes the checkpoint periodically in the meantime. */
@@ -530,11 +544,12 @@ export class DestinationWriter {
     }
   }
 
-  #confirm({ position, entries, compactRevision }: Batch): void {
+  #confirm({ position, entries, compactRevision, grants }: Batch): void {
     this.#abort.signal.throwIfAborted();
     const { logger, onConfirmed } = this.#options;
     if (compactRevision !== undefined)
       this.#compaction.compact(compactRevision, this.#options.skipCompaction);
+    if (grants.size > 0) this.#ttls.schedule();
     logger.trace({ index: position.index, entries }, 'batch confirmed');
     this.#queue.confirm(entries, position);
     const checkpointIndex = this.checkpoint?.index ?? 0;

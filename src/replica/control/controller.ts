@@ -48,6 +48,7 @@ import type { Enrolment } from '../setup/enrolment.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import type { SwitchoverSync } from '../switchover/sync.ts';
 import { Direction } from './direction.ts';
+import { GraceKeeper } from './grace-keeper.ts';
 import type { SessionStart } from './instance.ts';
 import { Operations } from './operations.ts';
 import { abandoned, Promoter, type PromoterHost, promotionStage } from './promoter.ts';
@@ -88,6 +89,8 @@ export class Controller implements OperationHost {
         : answerWithoutSession(this.direction, this.#context.errors.recent, sinceMs),
     onRehearsal: seconds => this.dispatch({ kind: 'rehearsal-opened', seconds }),
     requireRoom: () => requireRoomForRecords(this.#context.config.dataDir.path),
+    beginGrace: (cluster, request) =>
+      this.#grace.begin(required(this.direction, 'the direction').context, cluster, request),
   };
   readonly #context: ModeContext;
   readonly #instances: InstanceList;
@@ -97,6 +100,7 @@ export class Controller implements OperationHost {
   readonly #failed = new AbortController();
   /** An operation that is being started. A stop waits for it, so that it can be halted. */
   readonly #starts = new SerialQueue();
+  readonly #grace = new GraceKeeper();
   readonly #space = new SpaceWait();
   #lastStopped: Direction | undefined;
   #planning: OperationName | undefined;
@@ -173,6 +177,7 @@ export class Controller implements OperationHost {
       await this.operations.stop();
       await this.records.stop();
       await this.dispatch({ kind: 'stopping' });
+      this.#grace.stop();
     }
     failed.throwIfAborted();
   }
@@ -309,6 +314,7 @@ export class Controller implements OperationHost {
       case 'drop-promotion':
         return await this.#dropPromotion();
       case 'erase-promotion':
+        this.#grace.stop();
         return await erasePromotion(this.store.current.config.dataDir);
       case 'record-rehearsal':
         return await this.rehearsals.recordRehearsal(command.seconds);
@@ -323,6 +329,8 @@ export class Controller implements OperationHost {
       case 'resume-failback':
         return this.operations.runFailback();
       case 'run-undo':
+        // A replica would forward the keepalives to its source.
+        this.#grace.stop();
         return this.operations.runUndo();
       case 'release-promotion':
         return this.#releasePromotion();
@@ -401,6 +409,7 @@ export class Controller implements OperationHost {
     }
     if (signal.aborted || direction.purpose === 'idle' || direction.role !== 'promoted') return;
     direction.promoter.refuseWaiting(alreadyPromoted);
+    await this.#grace.resume(direction.context);
     logger.warn(
       'the standby has already been promoted, so there is nothing to replicate; idling until stopped',
     );

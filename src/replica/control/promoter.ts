@@ -8,7 +8,7 @@ import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { FailoverStatus } from '../../server/status/fields/failover-status.ts';
 import type { PromotionStage } from '../core/role.ts';
 import type { Promotable } from '../promote/promotable.ts';
-import { ReplicaPromotion } from '../promote/promotion.ts';
+import { ReplicaPromotion, type ReplicaPromotionOptions } from '../promote/promotion.ts';
 import { WaitingPromotion } from './waiting-promotion.ts';
 
 /** How long a promotion waits for a session. After a restart, an unreachable source delays the session by some seconds. */
@@ -28,7 +28,7 @@ type PromoterContext = Pick<ModeContext, 'promotions' | 'logger' | 'signal'> & {
   readonly errors: Pick<ModeContext['errors'], 'recent'>;
 };
 
-export interface PromoterHost {
+export interface PromoterHost extends Pick<ReplicaPromotionOptions, 'beginGrace'> {
   /** True if no session can be opened while the source is down. */
   readonly needsSource?: () => boolean;
   /** See `ReversalHint`. */
@@ -193,13 +193,12 @@ function notConnected(cause: string): SyncerError {
   return new SyncerError('PROMOTE_INCONSISTENT', text);
 }
 
-function rejectMirrorOptions({ check, bumpMargin, leaseGrace }: PromotionRequest): void {
+function rejectMirrorOptions({ check, bumpMargin }: PromotionRequest): void {
   const flags = [
     ...(check ? ['--check'] : []),
     ...(bumpMargin === undefined ? [] : ['--bump-revision']),
-    ...(leaseGrace === 0 ? [] : ['--lease-grace']),
   ];
   if (flags.length === 0) return;
-  const text = `${flags.join(', ')}: not supported with --mode=replica, where the standby already has the source's revisions and leases`;
+  const text = `${flags.join(', ')}: not supported with --mode=replica, where the standby already has the source's revisions`;
   throw new SyncerError('CONFIG_INVALID', text);
 }

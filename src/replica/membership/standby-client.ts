@@ -1,4 +1,4 @@
-import { toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { TlsSource } from '../../base/tls/tls.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
@@ -7,8 +7,9 @@ import { loadLogin, type Side, standbyFilesOf } from '../../config/load.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { readHeader } from '../../etcd/client/header.ts';
+import { toId } from '../../etcd/client/int64.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
-import { PeerHttp } from '../../transport/peer-http.ts';
+import { formatId, PeerHttp } from '../../transport/peer-http.ts';
 import { discoverStandby } from '../cluster/standby-cluster.ts';
 import { ClientPorts, tryEachPort, urlsLike } from '../peer/client-ports.ts';
 import { maySendSourceLogin, withStandbyPeers } from './locate-standby.ts';
@@ -51,6 +52,23 @@ export async function openStandbyClient(context: Context): Promise<DestinationAc
     return { client, [Symbol.dispose]: close };
   } catch (error) {
     close();
+    throw error;
+  }
+}
+
+/** The standby's addresses may have come to lead to the source, which has the same leases. */
+export async function openVerifiedStandby(
+  context: Context,
+  standby: bigint,
+): Promise<DestinationAccess> {
+  const access = await openStandbyClient(context);
+  try {
+    const found = toId((await access.client.status()).header?.cluster_id);
+    if (found === standby) return access;
+    const text = `${access.client.endpoint} leads to cluster ${formatId(found)}, not ${formatId(standby)}`;
+    throw new SyncerError('PEER_CLUSTER_MISMATCH', text);
+  } catch (error) {
+    access[Symbol.dispose]();
     throw error;
   }
 }

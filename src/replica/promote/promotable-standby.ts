@@ -3,6 +3,7 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { Context } from '../../config/context.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -39,7 +40,7 @@ import { Announcement } from './announcement.ts';
 import { isLogComplete } from './failover-blocker.ts';
 import { readLeasesToExtend } from './granted-leases.ts';
 import { detectKubernetes } from './primary-entry.ts';
-import type { Promotable } from './promotable.ts';
+import type { Promotable, TransferHooks } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { saveFirstBase } from './standby-base.ts';
 import { checkStandbyCompaction } from './standby-compaction.ts';
@@ -221,13 +222,14 @@ export class PromotableStandby implements Promotable {
     return this.ending?.kind === 'rehearsal' ? [] : await this.#announcement.check();
   }
 
-  async prepareFailback(): Promise<void> {
+  async prepareFailback(grace?: GraceOptions): Promise<void> {
     const urlsByMember = this.#session.cluster.virtual.map(({ peerUrls }) => peerUrls);
     // An attempt that crashed may already have sent its uncommitted entries to the members.
     await storePromotionFacts(this.#context, ({ uncommittedEntries }) => ({
       virtualUrls: urlsByMember.flat(),
       urlsByMember,
       sourceTerm: this.#session.log.hardState.term,
+      grace,
       uncommittedEntries,
     }));
   }
@@ -342,7 +344,7 @@ export class PromotableStandby implements Promotable {
 
   async transferLeadership(
     signal: AbortSignal,
-    options?: TransferOptions,
+    options?: TransferOptions & TransferHooks,
     cause: 'promotion' | 'switchover' = 'promotion',
   ): Promise<void> {
     const { node, ended, removed, learner } = this.#session;
@@ -379,6 +381,7 @@ export class PromotableStandby implements Promotable {
       await loading;
       if (cause === 'promotion' && this.ending?.kind === 'promotion')
         await this.#announcement.inspectData(until);
+      await options?.beforeElection?.(this.#session.cluster);
       await node.promotion.transferLeadership(lastRequests, until, options);
       await untilAborted(until);
       if (!removed.aborted) running.throwIfAborted();

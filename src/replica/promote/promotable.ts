@@ -1,9 +1,16 @@
+import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { Ending } from '../core/ending.ts';
 import type { Problem } from '../core/readiness.ts';
 import type { LostRevisions } from '../core/skip-revisions.ts';
 import type { DirectWrite } from '../session/direct-writes.ts';
+import type { PromotedCluster } from './promoted-leases.ts';
+
+export interface TransferHooks {
+  /** Not called if an earlier process has already transferred the leadership. */
+  readonly beforeElection?: ((cluster: PromotedCluster) => Promise<void>) | undefined;
+}
 
 /**
  * The view of the standby and the source that a promotion needs. The methods are listed in the
@@ -74,8 +81,8 @@ export interface Promotable {
   checkCompaction(signal: AbortSignal): Promise<readonly string[]>;
   /** See `Announcement.prepare`. */
   prepareAnnouncement(): Promise<void>;
-  /** Stores what a later failback needs, as far as it is known already. Never rejects. */
-  prepareFailback(): Promise<void>;
+  /** Stores what a later failback or a resumed promotion needs, as far as it is known. Never rejects. */
+  prepareFailback(grace?: GraceOptions): Promise<void>;
   /**
    * Checks that a rehearsal could be undone, and saves its base unless this is a dry run. Returns
    * warnings, or rejects with the blocker.
@@ -116,7 +123,7 @@ export interface Promotable {
     options?: Pick<PromotionRequest, 'keepWatches' | 'skipCompaction' | 'rehearsal'>,
   ): Promise<LostRevisions | undefined>;
   /** Resolves once a real member leads, and the virtual members have been removed. */
-  transferLeadership(signal: AbortSignal): Promise<void>;
+  transferLeadership(signal: AbortSignal, hooks?: TransferHooks): Promise<void>;
   /** Warns if the primary record is closed to clients. Never rejects. */
   checkAnnouncement(): Promise<readonly string[]>;
   /**

@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
+import { suggestGrace } from '../../clusters/inherited-leases/grace.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../server/promotion/source-wait.ts';
@@ -23,6 +24,7 @@ import {
   isUnseeded,
 } from './failover-blocker.ts';
 import type { Promotable } from './promotable.ts';
+import type { PromotedCluster, PromotedLeases } from './promoted-leases.ts';
 import { AFFECTED_WATCHERS, describeRehearsedWatches } from './rehearsed-watches.ts';
 import { assessSourceUse, describeWrite } from './source-use.ts';
 
@@ -56,6 +58,11 @@ export interface ReplicaPromotionOptions {
   readonly onRehearsal?: ((seconds: number | undefined) => Promise<void>) | undefined;
   /** Throws if the promotion's records could not be written, which a dry run does not try. */
   readonly requireRoom?: () => Promise<void>;
+  /** See `GraceKeeper.begin`. */
+  readonly beginGrace?: (
+    cluster: PromotedCluster,
+    request: PromotionRequest,
+  ) => Promise<PromotedLeases>;
 }
 
 /**
@@ -93,6 +100,7 @@ export class ReplicaPromotion implements Promotion {
   #revision = 0;
   #standbyRevision = 0;
   readonly #extraWarnings: string[] = [];
+  #leases: PromotedLeases | undefined;
   #learnerOutcome: string | undefined;
   #blockers: readonly PromotionIssue[] = [];
   #error: SyncerError | undefined;
@@ -128,7 +136,7 @@ export class ReplicaPromotion implements Promotion {
     const blockers: readonly PromotionIssue[] = isStalled
       ? [{ code: 'PROMOTE_INCONSISTENT', text: describeStall(standby) }]
       : this.#blockers;
-    return {
+    const status: PromotionStatus = {
       step: this.#step,
       dry_run: this.request.dryRun,
       ...(this.request.rehearsal && { rehearsal: true }),
@@ -150,18 +158,15 @@ export class ReplicaPromotion implements Promotion {
       revision: this.#revision,
       highest_revision: this.#revision + (this.#missedWrites ?? 0),
       destination_revision: this.#standbyRevision,
-      ...(this.#promotedAt === undefined
-        ? {}
-        : {
-            promoted_at: this.#promotedAt.toISOString(),
-            complete: isComplete,
-          }),
+      ...(this.#promotedAt && {
+        promoted_at: this.#promotedAt.toISOString(),
+        complete: isComplete,
+      }),
       ...(this.#learnerOutcome === undefined ? {} : { seat: this.#learnerOutcome }),
       ...(this.#seconds === undefined ? {} : { seconds: this.#seconds }),
-      ...(this.#error === undefined
-        ? {}
-        : { error: { code: this.#error.code, message: this.#error.message } }),
+      ...(this.#error && { error: { code: this.#error.code, message: this.#error.message } }),
     };
+    return this.#leases?.addTo(status) ?? status;
   }
 
   get #warnings(): readonly PromotionIssue[] {
@@ -210,6 +215,7 @@ export class ReplicaPromotion implements Promotion {
     if (!(this.request.dryRun || this.request.rehearsal)) void standby.prepareAnnouncement();
     try {
       let removalTimeoutMs = REMOVAL_TIMEOUT_MS;
+      const { leaseGrace, leaseGracePrefixes } = this.request;
       const isResumed = standby.hasEndedReplication;
       if (!isResumed) {
         const mismatch = refuseOtherId(standby.standbyId, this.request.standbyId);
@@ -217,7 +223,7 @@ export class ReplicaPromotion implements Promotion {
         if (this.request.skipCompaction && (await standby.hasKubernetesData(signal)))
           throw this.#recordBlocker(kubernetesRefusal(this.request));
         if (this.request.dryRun) await this.#options.requireRoom?.();
-        else await standby.prepareFailback();
+        else await standby.prepareFailback({ leaseGrace, leaseGracePrefixes });
         await (this.request.rehearsal ? this.#drainForRehearsal(signal) : this.#drain(signal));
         this.#warnAboutProblems();
         if (!this.#isSourceReachable) removalTimeoutMs = OFFLINE_REMOVAL_TIMEOUT_MS;
@@ -240,7 +246,7 @@ export class ReplicaPromotion implements Promotion {
         for (const { text } of this.#warnings) logger.warn(text);
       }
       this.#step = 'ending replication';
-      await standby.transferLeadership(until);
+      await this.#transferLeadership(isResumed, until);
       await this.#countMissed();
       this.#extraWarnings.push(...(await standby.checkAnnouncement()));
       this.#promotedAt = new Date();
@@ -262,6 +268,18 @@ export class ReplicaPromotion implements Promotion {
       if (!standby.hasEndedReplication) this.#step = 'refused';
       logger.warn({ code: this.#error.code, reason: this.#error.message }, 'promotion failed');
     }
+  }
+
+  /** The leases' TTLs run from the election, so a grace cannot wait for the removal of the virtual members. */
+  async #transferLeadership(isResumed: boolean, signal: AbortSignal): Promise<void> {
+    const { standby, beginGrace } = this.#options;
+    const begin = async (cluster: PromotedCluster): Promise<void> => {
+      if (standby.ending?.kind !== 'rehearsal')
+        this.#leases ??= await beginGrace?.(cluster, this.request);
+    };
+    const mayHaveGrace = isResumed || this.request.leaseGrace > 0;
+    await standby.transferLeadership(signal, { beforeElection: mayHaveGrace ? begin : undefined });
+    await begin({ clusterId: standby.standbyId });
   }
 
   /** A rehearsal takes the steps of a failover. So must any promotion that its clients could miss. */
@@ -364,6 +382,10 @@ export class ReplicaPromotion implements Promotion {
       if (!(await orAborted(standby.hasCorruptAlarm(), deadline))) return;
     } catch (error) {
       logger.warn({ reason: errorText(error) }, "could not read the standby's alarms");
+      if (this.request.dryRun && this.request.leaseGrace > 0)
+        this.#extraWarnings.push(
+          "--lease-grace needs the standby's client ports, which did not respond",
+        );
       return;
     }
     const text =
@@ -555,6 +577,7 @@ export class ReplicaPromotion implements Promotion {
     const blocker = this.request.dryRun ? findFailoverBlocker(standby) : undefined;
     if (blocker !== undefined) throw this.#block(blocker);
     if (isUnseeded(standby)) throw this.#block('unseeded');
+    this.#extraWarnings.push(...suggestGrace(this.request, standby.silentMs));
     const isDone = (isStragglerWaitOver: boolean): boolean =>
       !standby.isLeading || this.#isCaughtUp(isStragglerWaitOver);
     if (standby.isLeading)

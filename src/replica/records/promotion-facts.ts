@@ -1,9 +1,15 @@
 import * as z from 'zod';
 import { errorText } from '../../base/errors/errors.ts';
 import { NATURAL } from '../../base/util/stored-json.ts';
+import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { Context } from '../../config/context.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+
+export interface StoredGrace extends GraceOptions {
+  /** When it began, as Unix time, and the promoted cluster's ID in hex. */
+  readonly started?: { readonly atMs: number; readonly clusterId: string } | undefined;
+}
 
 /** What a promotion stores for a later failback or undo. Older releases stored nothing. */
 export interface PromotionFacts {
@@ -24,6 +30,8 @@ export interface PromotionFacts {
   readonly sourceTerm?: number | undefined;
   /** A revision up to which both clusters have the same history. Never too high. */
   readonly commonRevision?: number | undefined;
+  /** For a process that resumes the promotion. */
+  readonly grace?: StoredGrace | undefined;
 }
 
 const FORMAT = 1;
@@ -36,6 +44,15 @@ const FACTS = z.object({
   mayMislead: z.boolean().optional(),
   sourceTerm: NATURAL.optional(),
   commonRevision: NATURAL.optional(),
+  grace: z
+    .object({
+      leaseGrace: NATURAL,
+      leaseGracePrefixes: z.array(z.string()).optional(),
+      started: z
+        .object({ atMs: NATURAL, clusterId: z.string().regex(/^[0-9a-f]{1,16}$/) })
+        .optional(),
+    })
+    .optional(),
 });
 
 /** Throws DATA_DIR if the file exists and cannot be read. */

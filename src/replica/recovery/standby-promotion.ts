@@ -1,9 +1,11 @@
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { admitIn } from '../../base/errors/state-table.ts';
 import { keepingClusterId, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../base/model/commands.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { WOULD_FREE_QUOTA } from '../../clusters/free-quota.ts';
+import { remainingGrace, suggestGrace } from '../../clusters/inherited-leases/grace.ts';
 import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
@@ -25,6 +27,7 @@ import { CONFIRM_MS } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { warnIfClosed } from '../promote/primary-entry.ts';
+import { PromotedLeases } from '../promote/promoted-leases.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { RehearsalKey } from '../records/promotion-key.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
@@ -86,6 +89,7 @@ export class ReplicaStandbyPromotion {
   #compaction: Promise<readonly string[]> | undefined;
   #surprisedMs: number | undefined;
   #ledSinceMs: number | undefined;
+  #leases: PromotedLeases | undefined;
   #outcome: Partial<PromotionStatus> = {};
 
   /** Throws CONFIG_INVALID. */
@@ -97,8 +101,7 @@ export class ReplicaStandbyPromotion {
     const problem = [
       context.config.standbyPeers.length + context.config.destEndpoints.length === 0 &&
         "set --standby-peers to a member's peer URL, or --dest-endpoints",
-      (request.check || request.leaseGrace > 0) &&
-        '--check and --lease-grace are not supported with --mode=replica',
+      request.check && '--check is not supported with --mode=replica',
       (this.#revisionsToSkip < MIN_SKIPPED_REVISIONS || this.#revisionsToSkip > MAX_BUMP) &&
         `--bump-revision must be between ${MIN_SKIPPED_REVISIONS} and ${MAX_BUMP}`,
     ].find(Boolean);
@@ -108,7 +111,7 @@ export class ReplicaStandbyPromotion {
   get status(): PromotionStatus {
     const urls = this.#survey?.real.flatMap(({ peerUrls }) => peerUrls);
     const revision = this.#mark?.commonRevision ?? this.#revision;
-    return {
+    const status: PromotionStatus = {
       step: this.#step,
       dry_run: this.#request.dryRun,
       cluster_id: formatId(this.#source),
@@ -125,6 +128,7 @@ export class ReplicaStandbyPromotion {
       destination_revision: 0,
       ...this.#outcome,
     };
+    return this.#leases?.addTo(status) ?? status;
   }
 
   /** Returns false from the point of no return. */
@@ -142,9 +146,11 @@ export class ReplicaStandbyPromotion {
     using peers = await openPeerClient(standbyPeerSettings(config), logger);
     try {
       await repeatAfterSetbacks(() => this.#attempt(peers, signal), logger, signal);
+      this.#beginGrace();
       await this.#checkPrimaryRecord(peers);
       for (const text of (await this.#compaction) ?? []) this.#warnings.add(text);
       this.#step = 'done';
+      if (this.#leases) await orAborted(this.#leases.done, signal);
     } catch (thrown) {
       const { code, message } = toOperationError(thrown);
       const isDown = code === 'PEER_UNREACHABLE' || code === 'STANDBY_UNREACHABLE';
@@ -155,7 +161,18 @@ export class ReplicaStandbyPromotion {
         this.#step = 'refused';
         this.#warnings.clear();
       } else this.#warnings.add('the promotion has begun: run the same command again to finish it');
+    } finally {
+      this.#leases?.[Symbol.dispose]();
     }
+  }
+
+  /** A repeated command gives the rest of the grace. */
+  #beginGrace(): void {
+    const { promoted_at: at } = this.#outcome;
+    const grace = at === undefined ? this.#request : remainingGrace(this.#request, Date.parse(at));
+    if (this.#request.dryRun || grace.leaseGrace === 0) return;
+    const { real, ports } = required(this.#survey, "the standby's members");
+    this.#leases ??= new PromotedLeases(this.#context, { clusterId: ports.clusterId, real }, grace);
   }
 
   async #attempt({ http, tls: peerTls }: PeerClient, signal: AbortSignal): Promise<void> {
@@ -186,6 +203,7 @@ export class ReplicaStandbyPromotion {
     if (this.#request.dryRun) await this.#checkSnapshotFolder();
     if (this.#request.dryRun) return await this.#inspect(survey, signal);
     const successor = await this.#prepare(survey, clientPorts, signal);
+    if (successor !== undefined) this.#beginGrace();
     if (successor === undefined) await this.#finishRemovals(survey, signal);
     else await this.#release(survey, signal, successor);
   }
@@ -389,6 +407,7 @@ export class ReplicaStandbyPromotion {
     this.#warnings.add(
       `the standby cannot tell how far behind it was, or whether the source still runs. ${formatCount(this.#revisionsToSkip)} revisions are skipped (--bump-revision): if the source may have issued more, restart all clients that cache revisions`,
     );
+    for (const text of suggestGrace(this.#request)) this.#warnings.add(text);
     if (unstarted !== undefined) this.#warnings.add(describeUnstarted(unstarted));
     if (silent.length > 0)
       this.#warnings.add(`${namesOf(silent)} did not respond, and may have had a few later writes`);

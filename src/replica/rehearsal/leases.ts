@@ -1,4 +1,3 @@
-import { SyncerError } from '../../base/errors/errors.ts';
 import { EMPTY_BYTES } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { required } from '../../base/util/required.ts';
@@ -9,13 +8,11 @@ import {
 import { pollSource } from '../../clusters/inherited-leases/poll-source.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toId } from '../../etcd/client/int64.ts';
 import { leaseIds, leaseTimes } from '../../etcd/client/leases.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
-import { formatId } from '../../transport/peer-http.ts';
 import { EXTENDED_TTL_SECONDS } from '../core/extend-leases.ts';
-import { type DestinationAccess, openStandbyClient } from '../membership/standby-client.ts';
+import { openVerifiedStandby } from '../membership/standby-client.ts';
 import { readGrantedLeases } from '../promote/granted-leases.ts';
 import { promotionKeyOf, tryDecodePromotionKey } from '../records/promotion-key.ts';
 import type { UndoRecord } from '../records/undo-record.ts';
@@ -45,7 +42,8 @@ export function inheritedLeases(context: Context, options: LeaseOptions): Inheri
     () => receiver.verifyHistory(),
   );
   return new InheritedLeases({
-    connect: () => connect(context, required(record()?.promotion, 'the rehearsal').standby),
+    connect: () =>
+      openVerifiedStandby(context, required(record()?.promotion, 'the rehearsal').standby),
     list: client => listInherited(client, storage),
     findEnded: async alive => (receiver.isFollowing ? await findEnded(alive) : []),
     prove: proverOf(context, options),
@@ -69,20 +67,6 @@ async function listInherited(client: EtcdClient, storage: Storage): Promise<bigi
     if (left > granted + ELECTION_MARGIN_SECONDS && left <= MAX_LEFT_SECONDS) inherited.push(id);
   });
   return inherited;
-}
-
-/** The standby's addresses may have come to lead to the source, which has the same leases. */
-async function connect(context: Context, standby: bigint): Promise<DestinationAccess> {
-  const access = await openStandbyClient(context);
-  try {
-    const found = toId((await access.client.status()).header?.cluster_id);
-    if (found === standby) return access;
-    const text = `${access.client.endpoint} leads to cluster ${formatId(found)}, not ${formatId(standby)}`;
-    throw new SyncerError('PEER_CLUSTER_MISMATCH', text);
-  } catch (error) {
-    access[Symbol.dispose]();
-    throw error;
-  }
 }
 
 function proverOf(

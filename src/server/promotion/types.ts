@@ -3,6 +3,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { formatCount } from '../../base/util/units.ts';
+import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
 import {
   BUMP_LIMIT_SECONDS,
   EXPLICIT_BUMP_LIMIT_SECONDS,
@@ -61,7 +62,7 @@ const STEP_LABELS: Readonly<Partial<Record<PromotionStep, string>>> = {
   'writing keys once more': 'rewriting keys',
   'giving leases their own lifetimes': 'restoring lease TTLs',
   'ending our keepalives': 'stopping lease keepalives',
-  'settling leases': 'revoking unused leases',
+  'settling leases': 'waiting for clients to renew their leases',
 };
 
 /** Returns the text to display for a step. The step names themselves are released JSON values. */
@@ -224,25 +225,8 @@ export interface LockKeys {
   readonly example: string;
 }
 
-/** What happened to leases after the promotion. */
-export interface LeaseCounts {
-  /** Leases with a raised TTL that are being tracked. The other counts are subsets of this one. */
-  readonly watched: number;
-  /** Refreshed by their owners, and so kept. */
-  readonly alive: number;
-  /** Not refreshed, and so revoked with their keys. */
-  readonly revoked: number;
-  /** Already gone, or recreated by a client. */
-  readonly gone: number;
-  /**
-   * Left to expire, because they have another writer's keys attached, or because a leader change at
-   * the destination reset all TTLs.
-   */
-  readonly unknown: number;
-}
-
 /** The state of a promotion, as shown in /status and by `promote --json`. */
-export interface PromotionStatus extends PromotionVerdict {
+export interface PromotionStatus extends PromotionVerdict, LeaseReport {
   readonly step: PromotionStep;
   readonly progress?: StepProgress | undefined;
   readonly dry_run: boolean;
@@ -285,7 +269,6 @@ export interface PromotionStatus extends PromotionVerdict {
   readonly seat?: string | undefined;
   /** The time from the start of the promotion until clients could switch. */
   readonly seconds?: number | undefined;
-  readonly leases?: LeaseCounts | undefined;
   /** Present once clients can switch, and at the end of a dry run. Not for a rehearsal or ZooKeeper. */
   readonly restarts?: readonly Restart[] | undefined;
   readonly error?: { readonly code: string; readonly message: string } | undefined;

@@ -450,7 +450,7 @@ test('warns about leases that expire within --lease-grace, whatever the current 
     await promotion.run(replication, new AbortController().signal);
     return promotion.status.warnings.map(({ text }) => text).join();
   };
-  expect(await warningsOf(0)).toContain('2 leases will expire before --lease-grace is over');
-  // Recreated leases are kept alive for the grace period.
-  expect(await warningsOf(30)).toContain('1 lease will expire before --lease-grace is over');
+  expect(await warningsOf(0)).toContain('1 lease will expire before --lease-grace is over');
+  // Leases with their source TTL are kept alive for the grace period.
+  expect(await warningsOf(30)).not.toContain('will expire before --lease-grace is over');
 });

@@ -12,6 +12,8 @@ import { retry } from '../../../base/util/retry.ts';
 import { promotionOf } from '../../../checkpoint/opening.ts';
 import { destinationCluster } from '../../../clusters/cluster.ts';
 import { freeQuota, WOULD_FREE_QUOTA } from '../../../clusters/free-quota.ts';
+import { remainingGrace } from '../../../clusters/inherited-leases/grace.ts';
+import { LeaseWatch } from '../../../clusters/inherited-leases/lease-watch.ts';
 import type { Context } from '../../../config/context.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import type { Promotion } from '../../../server/promotion/queue.ts';
@@ -27,6 +29,7 @@ import { leaderKey } from '../../ha/leader-key.ts';
 import { RehearsalMarker } from '../../rehearsal/marker.ts';
 import { StandbyKeys } from '../../rehearsal/standby-keys.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
+import { deletePages, type Ttls } from '../../writer/leases/ttl-pages.ts';
 import { announcePrimary } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
 import { refuseForKubernetes, warnIfCompacted } from '../kept-history.ts';
@@ -42,6 +45,7 @@ import { type PromotionLock, tryLock } from './lock.ts';
 import { findRecord, readRecord, replaceRecord, type StoredRecord } from './record.ts';
 import { findSignOfLife } from './signs-of-life.ts';
 import { StandbyData } from './standby-data.ts';
+import { inspectLeases } from './standby-leases.ts';
 import { evaluateStandby } from './verdict.ts';
 
 /*
@@ -49,8 +53,8 @@ import { evaluateStandby } from './verdict.ts';
  *
  * It verifies that no instance is running, and replaces the checkpoint with a promotion record.
  * That is the point of no return: the next transaction of any instance fails. It then takes a lock,
- * renews the leases, raises the revision, and opens the destination. Those steps are idempotent, so
- * a later command simply repeats them.
+ * renews the leases, raises the revision, restores the leases' TTLs, and opens the destination. Those
+ * steps are idempotent, so a later command simply repeats them.
  */
 
 const LOCK_POLL_MS = 200;
@@ -78,6 +82,8 @@ export class StandbyOnlyPromotion {
   /** True while it is unknown whether the promotion record has been written. */
   #isRecording = false;
   #wasOpen = false;
+  #sourceTtls: Ttls = new Map();
+  #watch: LeaseWatch | undefined;
   #seconds: number | undefined;
   #sideWarnings: readonly string[] = [];
   #recordWarnings: PromotionStatus['warnings'] = [];
@@ -142,6 +148,7 @@ export class StandbyOnlyPromotion {
           ? undefined
           : `${learnerId.toString(16)} stays a member of the source until \`etcd-syncer failback\``,
       seconds: this.#seconds,
+      ...this.#watch?.report,
       error: error && { code: error.code, message: error.message },
     };
   }
@@ -166,14 +173,22 @@ export class StandbyOnlyPromotion {
           await refuseForKubernetes(this.#context, client, this.#request, true);
         const leftovers = await new LeftoverSearch(client, stored, this.#prefix).run(stopped);
         const checking = checkDestinationCompaction(this.#context, undefined, stopped);
-        await this.#promote(client, AbortSignal.any([stopped, this.#cancelled.signal]));
-        this.#sideWarnings = [
-          ...this.#sideWarnings,
-          ...leftovers,
-          ...(await checking),
-          ...(await this.#checkHistory(client, stopped)),
-        ];
-      } else if (!this.#request.dryRun) await this.#announce(client, stopped);
+        const signal = AbortSignal.any([stopped, this.#cancelled.signal]);
+        const leases = await this.#promote(client, signal);
+        const warn = async (): Promise<void> => {
+          const found = [
+            ...(await this.#inspect(client, leases, signal)),
+            ...leftovers,
+            ...(await checking),
+            ...(await this.#checkHistory(client, signal)),
+          ];
+          this.#sideWarnings = [...this.#sideWarnings, ...found];
+        };
+        await Promise.all([warn(), this.#settle(client, signal, leases)]);
+      } else if (!this.#request.dryRun) {
+        await this.#announce(client, stopped);
+        await this.#settle(client, stopped);
+      }
       this.#enter('done');
     } catch (thrown) {
       const error = toOperationError(thrown);
@@ -183,17 +198,19 @@ export class StandbyOnlyPromotion {
     }
   }
 
-  async #promote(client: EtcdClient, signal: AbortSignal): Promise<void> {
-    if (!(await this.#makeRoom(client, signal))) return;
+  /** Returns the pair's leases. */
+  async #promote(client: EtcdClient, signal: AbortSignal): Promise<readonly bigint[]> {
+    if (!(await this.#makeRoom(client, signal))) return [];
     if (!this.#hasEndedReplication) await this.#requireNoInstance(client, signal);
     using data = this.#data(client, signal);
     this.#enter('measuring');
     const leases = await data.listLeases();
     this.#found = { knowsKeys: data.knowsKeys, leases: leases.length };
+    this.#sourceTtls = await data.readSourceTtls();
     await this.#assess(client, data, signal);
     if (this.#request.dryRun) {
       await this.#raiseIndex(client, signal);
-      return await this.#findLockKeys(data, leases);
+      return leases;
     }
     this.#requireReady();
     this.#enter('ending replication');
@@ -220,7 +237,25 @@ export class StandbyOnlyPromotion {
     }
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
     await this.#announce(client, signal);
-    await this.#findLockKeys(data, leases);
+    return leases;
+  }
+
+  /** Removes the keys that only the promotion needed, and gives the leases their grace, or what a repeated command finds left of it. */
+  async #settle(client: EtcdClient, signal: AbortSignal, known?: readonly bigint[]): Promise<void> {
+    const { checkpoint, key } = this.#record;
+    const opening = promotionOf(checkpoint);
+    if (this.#request.dryRun || opening?.openMs === undefined) return;
+    using data = this.#data(client, signal);
+    await data.restorer.clear();
+    await this.#retry("delete the source's TTLs", () => deletePages(client, key), signal);
+    const grace = remainingGrace(opening, opening.openMs);
+    // An instance that is settling the leases would mistake these keepalives for their owners'.
+    if (grace.leaseGrace === 0 || !opening.areLeasesSettled) return;
+    this.#enter('settling leases');
+    const ttlOf = (id: bigint): number => this.#sourceTtls.get(id) ?? 0;
+    const leases = (known ?? (await data.listLeases())).toSorted((a, b) => ttlOf(a) - ttlOf(b));
+    this.#watch = new LeaseWatch(client, this.#context.logger, signal);
+    await this.#watch.run(leases, grace);
   }
 
   async #checkHistory(client: EtcdClient, signal: AbortSignal): Promise<string[]> {
@@ -270,11 +305,28 @@ export class StandbyOnlyPromotion {
   }
 
   /** The result is only a warning, so this must neither delay clients nor fail the promotion. */
-  async #findLockKeys(data: StandbyData, leases: readonly bigint[]): Promise<void> {
+  async #inspect(
+    client: EtcdClient,
+    leases: readonly bigint[],
+    signal: AbortSignal,
+  ): Promise<string[]> {
+    const willRestore = this.#request.dryRun && this.#request.leaseLimit > 0;
+    const mayStayRaised = (id: bigint, granted: number): boolean =>
+      willRestore ? !this.#sourceTtls.has(id) : granted > (this.#sourceTtls.get(id) ?? 0);
+    using data = this.#data(client, signal);
     try {
-      this.#readiness.record({ lockKeys: await data.findLockKeys(leases) });
+      const found = await inspectLeases(leases, {
+        client,
+        filter: data.filter,
+        mayStayRaised,
+        signal,
+      });
+      this.#readiness.record({ lockKeys: found.lockKeys });
+      return found.warnings;
     } catch (error) {
-      this.#context.logger.warn({ reason: errorText(error) }, 'could not search for lock keys');
+      return [
+        `could not search for lock keys, or for leases with a raised TTL: ${errorText(error)}`,
+      ];
     }
   }
 
@@ -315,7 +367,8 @@ export class StandbyOnlyPromotion {
       bumpTo: isRaised ? revisionTarget(facts, this.#request) : undefined,
       keepsHistory: this.#request.skipCompaction || undefined,
       openMs: undefined,
-      leaseGrace: 0,
+      leaseGrace: this.#request.leaseGrace,
+      leaseGracePrefixes: this.#request.leaseGracePrefixes,
       areLeasesSettled: false,
     };
     const position = checkpoint ?? { clusterId, index: 0, term: 0, revision: 0, partsDone: 0 };
@@ -338,19 +391,25 @@ export class StandbyOnlyPromotion {
     await this.#retry("remove a rehearsal's marker", () => marker.remove(), signal);
     await data.restorer.recover();
     const leases = (await data.listLeases()).filter(id => id !== leaseId);
+    await data.renewLeases(leases);
     if (opening.bumpTo !== undefined) {
       this.#enter('raising the revision');
-      await data.renewLeases(leases);
       const revisions = await this.#revisions(data);
       await revisions.raise(opening.bumpTo);
       this.#enter('writing keys once more');
       if (data.knowsKeys) await revisions.rewriteKeys(opening.bumpTo);
     }
     await this.#raiseIndex(client, signal);
+    this.#enter('giving leases their own lifetimes');
+    const restored = await data.restoreTtls(
+      this.#sourceTtls,
+      this.#request.leaseLimit,
+      this.#onProgress,
+    );
+    // etcd raises a TTL that is below its minimum.
+    this.#sourceTtls = new Map([...this.#sourceTtls, ...restored]);
     this.#enter('ending our keepalives');
     await data.renewLeases(leases);
-    // Wrapping the record has already invalidated the delayed transactions that these guard against.
-    await data.restorer.clear();
     const { selection: keys } = new LeaseScope(data.filter, checkpoint);
     await this.#readiness.readRevision(client, signal);
     const openRevision = this.#readiness.facts.destinationRevision;
@@ -444,10 +503,12 @@ export class StandbyOnlyPromotion {
 
   #revisions(data: StandbyData): Promise<PromotionRevisions> {
     const { facts, keepsHistory } = this.#readiness;
-    return data.revisions(facts.mayCompact === true, keepsHistory, (done, total) => {
-      this.#progress = stepProgress(done, total, (performance.now() - this.#stepStartedMs) / 1_000);
-    });
+    return data.revisions(facts.mayCompact === true, keepsHistory, this.#onProgress);
   }
+
+  readonly #onProgress = (done: number, total: number): void => {
+    this.#progress = stepProgress(done, total, (performance.now() - this.#stepStartedMs) / 1_000);
+  };
 
   #enter(step: PromotionStep): void {
     this.#step = step;

@@ -1,26 +1,23 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
-import { inParallel } from '../../../base/util/in-parallel.ts';
 import { filterHash } from '../../../checkpoint/checkpoint.ts';
-import { isLockKey } from '../../../clusters/clients/leased-keys.ts';
 import { TestKeys } from '../../../clusters/test-keys.ts';
 import type { Context } from '../../../config/context.ts';
 import { keyFilterOf } from '../../../config/key-filter.ts';
 import { txnLimits } from '../../../config/txn-limits.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
-import { leaseKeys, visibleLeaseIds } from '../../../etcd/client/leases.ts';
+import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { countKeys } from '../../../etcd/client/prefix.ts';
 import { keyPages } from '../../../etcd/paging/key-pages.ts';
-import type { LockKeys } from '../../../server/promotion/types.ts';
 import { statusIfAllowed } from '../../guards/destination-health.ts';
 import { LeaseKeeper } from '../../writer/leases/lease-keeper.ts';
+import { LeaseScope } from '../../writer/leases/lease-scope.ts';
+import { readPages, type Ttls } from '../../writer/leases/ttl-pages.ts';
 import { isNearQuota } from '../kept-history.ts';
 import { LeaseTtlRestorer } from '../lease-ttl-restorer.ts';
 import { type OnProgress, PromotionRevisions } from '../promotion-revisions.ts';
 import type { StoredRecord } from './record.ts';
-
-const LOOKUPS_IN_FLIGHT = 64;
 
 interface StandbyDataOptions {
   readonly client: EtcdClient;
@@ -34,7 +31,7 @@ export class StandbyData implements Disposable {
   readonly filter: KeyFilter;
   /** False if the destination was written with other prefixes, of which it stores only a hash. */
   readonly knowsKeys: boolean;
-  /** Repairs the leases that an interrupted ordinary promotion was recreating. */
+  /** Also repairs the leases that an interrupted promotion was recreating. */
   readonly restorer: LeaseTtlRestorer;
   readonly #context: Context;
   readonly #options: StandbyDataOptions;
@@ -51,11 +48,13 @@ export class StandbyData implements Disposable {
       logger.debug({ lease: id.toString(16) }, 'a lease ended before it could be renewed'),
     );
     const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, this.filter.sharesKeys);
+    const scope = new LeaseScope(this.filter, checkpoint);
     this.restorer = new LeaseTtlRestorer({
       ...options,
       leases: this.#keeper,
       checkpointKey,
       limits,
+      ownsKeys: scope.isShared ? keys => keys.every(key => scope.covers(key)) : undefined,
     });
   }
 
@@ -75,16 +74,22 @@ export class StandbyData implements Disposable {
     return [...(await retry('list the leases', () => visibleLeaseIds(client, scan)))];
   }
 
-  async findLockKeys(leases: readonly bigint[]): Promise<LockKeys | undefined> {
-    const { client, signal } = this.#options;
-    const found: ByteString[] = [];
-    await inParallel(leases, LOOKUPS_IN_FLIGHT, async id => {
-      signal.throwIfAborted();
-      for (const key of (await leaseKeys(client.bulk, id)) ?? [])
-        if (isLockKey(key, id) && this.filter.isTarget(key)) found.push(key);
-    });
-    const [example] = found;
-    return example === undefined ? undefined : { count: found.length, example };
+  /** Empty if the pair's leases cannot be told from those of other writers. */
+  async readSourceTtls(): Promise<Ttls> {
+    const { client, record, retry } = this.#options;
+    if (!this.knowsKeys) return new Map();
+    const pages = await retry("read the source's TTLs", () => readPages(client, record.key));
+    return new Map([...pages.values()].flatMap(page => [...page]));
+  }
+
+  /** Covers the leases that `renewLeases` has found, and returns the TTLs that they were granted. */
+  async restoreTtls(ttls: Ttls, limitSeconds: number, onProgress: OnProgress): Promise<Ttls> {
+    const raised = [...ttls].filter(
+      ([id, ttl]) => this.#keeper.has(id) && this.#keeper.ttlOf(id, ttl) > ttl,
+    );
+    if (limitSeconds > 0)
+      await this.restorer.restore(raised, performance.now() + limitSeconds * 1_000, onProgress);
+    return this.restorer.restored;
   }
 
   /** Restarts the TTLs of leases, and keeps them alive until this object is disposed of. */

@@ -1,8 +1,8 @@
 import { refusalIn } from '../../../base/errors/state-table.ts';
 import { keepingClusterId, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../../base/model/commands.ts';
-import { formatCountOf } from '../../../base/util/units.ts';
 import type { Stage } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
+import { suggestGrace } from '../../../clusters/inherited-leases/grace.ts';
 import type {
   PromotionFacts,
   PromotionIssue,
@@ -33,7 +33,8 @@ export function evaluateStandby(
   const common = evaluatePromotion(facts, request);
   const isRecorded = standby.checkpoint?.opening !== undefined;
   const hindrances = isRecorded ? [] : [...blockers(standby), ...common.hindrances];
-  const warnings = [...common.warnings, ...unknowns(standby, facts)];
+  const advice = standby.leases > 0 ? suggestGrace(request).map(text => ({ text })) : [];
+  const warnings = [...common.warnings, ...unknowns(standby, facts), ...advice];
   return { ready: hindrances.length === 0, hindrances, warnings };
 }
 
@@ -52,7 +53,7 @@ function* unknowns(
   standby: StandbyFacts,
   { hasRevisions }: PromotionFacts,
 ): Generator<PromotionIssue> {
-  const { checkpoint, acceptIncomplete, knowsKeys, leases } = standby;
+  const { checkpoint, acceptIncomplete, knowsKeys } = standby;
   yield {
     text: 'the source was not contacted, and may still be running: keep clients away from it',
   };
@@ -73,11 +74,6 @@ function* unknowns(
   yield {
     text: 'if etcd-syncer has been down for more than two thirds of --lease-ttl-floor, leases may have expired with their keys',
   };
-  if (leases > 0) {
-    yield {
-      text: `${formatCountOf(leases, 'lease')} may keep a longer TTL than at the source (--lease-ttl-floor): an owner's failure is detected that much later, so have clients take new leases`,
-    };
-  }
   if (checkpoint?.skipsAuth) return;
   const half = checkpoint?.isChangingAuth ? ', and the last one may be half applied' : '';
   yield {

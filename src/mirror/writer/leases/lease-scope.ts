@@ -55,6 +55,14 @@ export class LeaseScope {
     return false;
   }
 
+  /** A lease's replicated keys, as the destination names them. */
+  *destinationKeys(id: bigint, state: Pick<StateReader, 'scanAttachments'>): Generator<ByteString> {
+    for (const key of state.scanAttachments(id)) {
+      const mapped = this.#filter.map(key);
+      if (mapped !== undefined) yield mapped;
+    }
+  }
+
   /** The source's leases that this pair needs, with their records. */
   neededLeases<Lease>(
     state: Pick<StateReader, 'scanAttachments'> & { leases(): Iterable<readonly [bigint, Lease]> },

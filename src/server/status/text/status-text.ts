@@ -1,4 +1,5 @@
 import { formatBytes, formatCount, formatEntries } from '../../../base/util/units.ts';
+import { leaseRows } from '../../../clusters/inherited-leases/report.ts';
 import { describeHistory } from '../../../history/record/status.ts';
 import { describeStep, describeStepProgress, type PromotionStatus } from '../../promotion/types.ts';
 import { CONFIRM_CLEANUP, describeAttempts } from '../fields/cleanup-status.ts';
@@ -83,6 +84,7 @@ function mainRows(status: Status): readonly Row[] {
     ['bootstrap', bootstrap && describeProgress(bootstrap)],
     ['snapshot', sending?.snapshot && `to ${sending.id}: ${describeSnapshot(sending.snapshot)}`],
     ['promotion', isCurrent && !isRehearsed ? describePromotion(promotion) : undefined],
+    ...leaseRows(promotion ?? {}),
     ['rehearsal', status.rehearsal && describeRehearsal(status.rehearsal)],
     ['record', status.primary_record && describePrimary(status.primary_record)],
     ['old source', status.old_source && describeOldSource(status.old_source)],

@@ -1,0 +1,106 @@
+import { errorText } from '../../base/errors/errors.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { pause } from '../../base/util/pause.ts';
+import { retry } from '../../base/util/retry.ts';
+import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
+import { LeaseWatch } from '../../clusters/inherited-leases/lease-watch.ts';
+import type { Context } from '../../config/context.ts';
+import { toId } from '../../etcd/client/int64.ts';
+import { leaseIds } from '../../etcd/client/leases.ts';
+import type { PromotionStatus } from '../../server/promotion/types.ts';
+import { openVerifiedStandby } from '../membership/standby-client.ts';
+
+const POLL_MS = 50;
+const RETRY_MS = 250;
+/** How long the client ports are tried if there is no grace, and only the report needs them. */
+const MIN_CONNECT_SECONDS = 3;
+
+export interface PromotedCluster {
+  readonly clusterId: bigint;
+  /** The real members, if a virtual one may still be leading. */
+  readonly real?: readonly { readonly id: bigint }[];
+}
+
+/**
+ * Runs a `LeaseWatch` at a replica that is being promoted. No lease expires under a virtual leader,
+ * so the grace starts when a member is elected.
+ */
+export class PromotedLeases implements Disposable {
+  /** Never rejects. */
+  readonly done: Promise<void>;
+  readonly #context: Context;
+  readonly #options: GraceOptions;
+  readonly #stopped = new AbortController();
+  #watch: LeaseWatch | undefined;
+  #problem: string | undefined;
+  #isDone = false;
+
+  constructor(context: Context, cluster: PromotedCluster, options: GraceOptions) {
+    this.#context = context;
+    this.#options = options;
+    this.done = this.#run(cluster)
+      .catch(error => this.#onFailure(error))
+      .finally(() => {
+        this.#isDone = true;
+      });
+  }
+
+  /** Only a grace delays the last step, so that `promote` otherwise exits once clients can switch. */
+  addTo(status: PromotionStatus): PromotionStatus {
+    const reported = { ...status, ...this.#watch?.report };
+    if (this.#options.leaseGrace === 0) return reported;
+    const text = `--lease-grace is not in effect (${this.#problem}): restart the clients whose registrations have expired`;
+    return {
+      ...reported,
+      step: status.step === 'done' && !this.#isDone ? 'settling leases' : status.step,
+      warnings: status.warnings.concat(this.#problem === undefined ? [] : { text }),
+    };
+  }
+
+  [Symbol.dispose](): void {
+    this.#stopped.abort();
+  }
+
+  async #run({ clusterId, real }: PromotedCluster): Promise<void> {
+    const { logger } = this.#context;
+    const { signal } = this.#stopped;
+    let failingSinceMs = performance.now();
+    const hasFailedFor = (seconds: number): boolean =>
+      performance.now() - failingSinceMs > seconds * 1_000;
+    const persist = <T>(attempt: () => Promise<T>): Promise<T> =>
+      retry(attempt, {
+        logger,
+        signal,
+        what: "list the promoted cluster's leases",
+        maxDelayMs: RETRY_MS,
+        isPermanent: () => hasFailedFor(MIN_CONNECT_SECONDS + this.#options.leaseGrace),
+        onRetry: ({ message }) => {
+          if (hasFailedFor(MIN_CONNECT_SECONDS)) this.#problem = message;
+        },
+      });
+    using access = await persist(() => openVerifiedStandby(this.#context, clusterId));
+    const { client } = access;
+    // A virtual leader would answer for the source's leases.
+    while (real !== undefined) {
+      const leader = toId((await persist(() => client.status())).leader);
+      failingSinceMs = performance.now();
+      if (real.some(({ id }) => id === leader)) break;
+      await pause(POLL_MS, signal);
+    }
+    const ids = await persist(() => orAborted(leaseIds(client), signal));
+    this.#problem = undefined;
+    if (ids.length === 0) return;
+    this.#watch = new LeaseWatch(client, logger, signal);
+    await orAborted(this.#watch.run(ids, this.#options), signal);
+  }
+
+  #onFailure(error: unknown): void {
+    if (this.#stopped.signal.aborted) return;
+    this.#problem = errorText(error);
+    const level = this.#options.leaseGrace > 0 ? 'warn' : 'info';
+    this.#context.logger[level](
+      { reason: this.#problem },
+      "could not follow the promoted cluster's leases",
+    );
+  }
+}

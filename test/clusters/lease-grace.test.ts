@@ -1,0 +1,57 @@
+import { pino } from 'pino';
+import { expect, test, vi } from 'vitest';
+import type { ByteString } from '../../src/base/model/bytes.ts';
+import { remainingGrace, suggestGrace } from '../../src/clusters/inherited-leases/grace.ts';
+import { LeaseWatch } from '../../src/clusters/inherited-leases/lease-watch.ts';
+import { nameLease } from '../../src/clusters/inherited-leases/name-lease.ts';
+import { describeLease, leaseRows } from '../../src/clusters/inherited-leases/report.ts';
+import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { useFakeClock } from '../kit/clock.ts';
+
+test('an election is not mistaken for a renewal, and the report is bounded', async () => {
+  useFakeClock();
+  const startMs = performance.now();
+  // Only lease 0 has an owner. An election after 8 s restarts the others.
+  const leaseTimeToLive = async (id: bigint) => {
+    const seconds = Math.ceil((performance.now() - startMs) / 1_000);
+    const [term, expiry] = seconds < 8 ? [1, 10] : [2, 18];
+    const TTL = id === 0n ? 9 : expiry - seconds;
+    return {
+      header: { raft_term: term },
+      TTL,
+      grantedTTL: TTL < 0 ? 0 : 10,
+      keys: [Buffer.from('k')],
+    };
+  };
+  const client = { leaseTimeToLive } as unknown as EtcdClient;
+  const watch = new LeaseWatch(client, pino({ level: 'silent' }), new AbortController().signal);
+  const running = watch.run([...Array(26).keys()].map(BigInt), { leaseGrace: 0 });
+  await vi.advanceTimersByTimeAsync(30_000);
+  await running;
+  expect(watch.report.leases).toMatchObject({ watched: 26, alive: 1, revoked: 25 });
+  expect(leaseRows(watch.report).slice(-2)).toEqual([
+    ['not renewed', '14 (TTL 10 s, "k")'],
+    ['not renewed', 'and 5 more'],
+  ]);
+});
+
+test("a lease's keys are escaped and shortened", () => {
+  const keys = ['a\n"', '`etcdctl', 'x'.repeat(201), 'last'] as ByteString[];
+  expect(describeLease(nameLease(255n, 5, keys))).toBe(
+    `ff (TTL 5 s, "a\\x0a\\x22", "\\x60etcdctl", "${'x'.repeat(200)}..." and more)`,
+  );
+});
+
+test('a resumed grace is never longer than the original one', () => {
+  useFakeClock();
+  const after = (ms: number) => remainingGrace({ leaseGrace: 60 }, Date.now() - ms).leaseGrace;
+  expect([-5_000, 20_000, 90_000, Number.NaN].map(after)).toEqual([60, 40, 0, 0]);
+});
+
+test('only a dry run without a grace suggests one, and not after a short outage', () => {
+  const request = { dryRun: true, leaseGrace: 0 };
+  expect(suggestGrace(request, 90_000).join()).toContain('--lease-grace=150');
+  expect(suggestGrace(request, 2_000)).toEqual([]);
+  expect(suggestGrace({ ...request, leaseGrace: 30 })).toEqual([]);
+  expect(suggestGrace({ ...request, dryRun: false })).toEqual([]);
+});

@@ -1,0 +1,149 @@
+// @module-tag ci
+
+import { expect, test } from 'vitest';
+import type { PromotionStatus } from '../../src/server/promotion/types.ts';
+import { binariesFor } from '../kit/binaries.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
+import { longTest } from '../kit/long.ts';
+import { Providers } from '../kit/providers.ts';
+import { until } from '../kit/until.ts';
+import { REHEARSE, run, startPair } from './rehearsal-kit.ts';
+
+type Pair = Awaited<ReturnType<typeof startPair>>;
+
+const FAIL_OVER = ['promote', '--accept-loss'];
+const MODES = ['--mode=mirror', '--mode=replica'];
+const graceOf = (seconds: number) => [
+  `--lease-grace=${seconds}`,
+  '--lease-grace-prefix=svc/0',
+  '--lease-grace-prefix=svc/1',
+];
+
+async function keysAt(cluster: EtcdCluster, prefix = 'svc/'): Promise<string> {
+  const keys = await cluster.etcdctl(['get', prefix, '--prefix', '--keys-only']);
+  return keys.match(/\S+/g)?.join() ?? '';
+}
+
+/** Replicates two registrations, and svc/2, which stands for a lock. Then the source is lost. */
+async function loseSource(pair: Pair, ttl: number, before?: () => Promise<unknown>) {
+  using providers = await Providers.register(pair.source, { count: 3, ttl });
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  await before?.();
+  await Promise.all(pair.source.members.map(member => member.stop('SIGKILL')));
+  return [0, 1, 2].map(n => providers.leaseOf(n));
+}
+
+async function untilTtlsStored({ standby }: Pair): Promise<void> {
+  await until(async () => (await keysAt(standby, '__')).includes('/ttls/'), 'the stored TTLs');
+}
+
+/** The lock expires first, and only then does the owner of svc/0 arrive. */
+async function expectGrace(pair: Pair, leases: string[], ttl: number, flags: string[] = []) {
+  const { standby } = pair;
+  const program = pair.start([...FAIL_OVER, ...graceOf(ttl + 2), '--json', ...flags]);
+  await until(() => program.stderr.includes('Switch clients'), 'the promotion');
+  await until(async () => !(await keysAt(standby)).includes('svc/2'), 'the lock to expire');
+  expect(await keysAt(standby), program.stderr + pair.syncer.output).toBe('svc/0,svc/1');
+  expect(await keysAt(standby, '__')).toContain('primary');
+  await until(async () => {
+    await run(standby, `lease keep-alive --once ${leases[0]}`);
+    return program.stdout !== '';
+  }, 'the report');
+  expect(await program.exited()).toBe(0);
+  const report: PromotionStatus = JSON.parse(program.stdout);
+  expect(report.leases).toMatchObject({ watched: 3, alive: 1, revoked: 2 });
+  expect(report.unrenewed_leases).toEqual(
+    [2, 1].map(n => ({ id: leases[n], ttl, keys: [`svc/${n}`], more_keys: false })),
+  );
+  expect(program.stderr).toContain('keeping 2 leases alive');
+  expect(program.stderr + program.stdout).not.toMatch(/DEST_REVISION_LOW|longer TTL/);
+  expect(await keysAt(standby, '__')).not.toMatch(/ttls|unbound/);
+}
+
+async function expectGraceWithoutService(flag: string, ttl: number): Promise<void> {
+  await using pair = await startPair([flag]);
+  const leases = await loseSource(pair, ttl);
+  if (flag !== '--mode=replica') await untilTtlsStored(pair);
+  await pair.syncer.kill();
+  await expectGrace(pair, leases, ttl, ['--standby-only']);
+}
+
+test("a replica's registrations get the grace, and its locks do not", async () => {
+  await using pair = await startPair(['--mode=replica']);
+  await expectGrace(pair, await loseSource(pair, 5), 5);
+});
+
+longTest.for([...MODES, '--source=watch'])(
+  "with %s, --standby-only gives the grace and the source's TTLs",
+  flag => expectGraceWithoutService(flag, 10),
+);
+
+longTest.for(['3.4', '3.5', '3.7'] as const)(
+  'the grace covers three members of %s, one of which hangs',
+  async version => {
+    const cluster = { programs: await binariesFor(version), size: 3 };
+    await using pair = await startPair(['--mode=replica'], 1, cluster);
+    const leases = await loseSource(pair, 10);
+    pair.standby.members[2]?.signal('SIGSTOP');
+    await expectGrace(pair, leases, 10);
+  },
+);
+
+longTest.for(MODES)('with %s, a failover during a rehearsal gives the grace', async mode => {
+  await using pair = await startPair([mode]);
+  await expectGrace(pair, await loseSource(pair, 10, () => pair.command(REHEARSE)), 10);
+});
+
+longTest.for(MODES)('with %s, so does --standby-only during a rehearsal', async mode => {
+  await using pair = await startPair([mode]);
+  const leases = await loseSource(pair, 10, async () => {
+    if (mode === '--mode=mirror') await untilTtlsStored(pair);
+    await pair.command(REHEARSE);
+  });
+  await pair.syncer.kill();
+  await expectGrace(pair, leases, 10, ['--standby-only', '--accept-incomplete']);
+});
+
+longTest.for(MODES)('with %s, a restarted service continues the grace', async mode => {
+  await using pair = await startPair([mode, '--after-promote']);
+  const { standby, syncer, command } = pair;
+  await loseSource(pair, 15);
+  await command([...FAIL_OVER, ...graceOf(25), '--leases-in-background']);
+  await syncer.until(({ promotion }) => promotion?.lease_grace?.leases === 2);
+  await syncer.kill();
+  syncer.start();
+  const id = (await standby.etcdctl(['lease', 'grant', '20'])).split(' ')[1];
+  await run(standby, `put own v --lease=${id}`);
+  await until(async () => (await keysAt(standby, 'own')) === '', 'a longer lease to expire');
+  expect(await keysAt(standby), syncer.output).toBe('svc/0,svc/1');
+  await until(
+    () => /svc\/1.*settled the leases|settled the leases.*svc\/1/.test(syncer.output),
+    'the report in the log',
+  );
+  expect(await keysAt(standby)).toBe('');
+});
+
+longTest(
+  'a standby without stored TTLs has its leases named, and gets them at the next start',
+  async () => {
+    await using pair = await startPair();
+    const { source, standby, syncer, command } = pair;
+    using providers = await Providers.register(source, { count: 1, ttl: 30 });
+    syncer.start();
+    await untilTtlsStored(pair);
+    await syncer.kill();
+    await run(standby, `del ${/[^,]*\/ttls\/0/.exec(await keysAt(standby, '__'))}`);
+    const plan = await command([...FAIL_OVER, '--standby-only', '--dry-run']);
+    expect(plan).toContain(`${providers.leaseOf(0)} (TTL 600 s, "svc/0")`);
+    expect(plan).toContain(`etcdctl --endpoints=${standby.endpoints} lease revoke LEASE`);
+    expect(plan).toContain('--lease-grace=150');
+    syncer.start();
+    await untilTtlsStored(pair);
+    await syncer.kill();
+    expect(await command([...FAIL_OVER, '--standby-only'])).not.toContain('longer TTL');
+    expect(await standby.etcdctl(['lease', 'timetolive', providers.leaseOf(0)])).toContain(
+      'TTL(30s)',
+    );
+  },
+);
