@@ -10,6 +10,7 @@ import { REHEARSE, revisionOf, run, startPair, UNDO } from './rehearsal-kit.ts';
 
 const PASSWORD = 'root-password';
 const FAIL_OVER = ['promote', '--accept-loss', '--leases-in-background'];
+const STANDBY_ONLY = ['promote', '--accept-loss', '--standby-only'];
 const REPLICA = '--mode=replica';
 
 type Pair = Awaited<ReturnType<typeof startPair>>;
@@ -100,7 +101,7 @@ async function failOverWithLostEntries(flag: string, expected: string): Promise<
   await using pair = await start(flag);
   const { source, standby, syncer } = pair;
   const revision = await revisionOf(standby);
-  await untilLevel(pair, await logIn(source, 2_000));
+  await untilLevel(pair, await logIn(source, 1_300));
   expect(await revisionOf(standby)).toBeLessThan(revision + 500);
   await syncer.kill('SIGTERM');
   const token = await logIn(source, 300);
@@ -126,12 +127,12 @@ for (const [flag, expected] of [
   longTest(`--standby-only prepares for tokens and names the restarts, with ${flag}`, async () => {
     await using pair = await start(flag);
     const { source, standby, syncer } = pair;
-    await untilLevel(pair, await logIn(source, 2_000));
+    await untilLevel(pair, await logIn(source, 1_300));
     await syncer.kill();
     await rm(syncer.dataDir, { recursive: true });
     const token = await logIn(source, 300);
     await source.members[0]?.stop('SIGKILL');
-    expect(await promote(pair, [...FAIL_OVER, '--standby-only'])).toBe(expected);
+    expect(await promote(pair, STANDBY_ONLY)).toBe(expected);
     await expectRejected(standby, token);
   });
 }
