@@ -139,15 +139,15 @@ describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', 
       syncer.start([SKIP]);
       await syncer.caughtUp();
       await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
-      expect(await command(FAILOVER, 2)).toContain(`--accept-loss ${SKIP}=false`);
+      expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
       await syncer.kill();
-      expect(await command([...FAILOVER, '--standby-only', SKIP], 2)).toContain(`${SKIP}=false`);
+      expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
 
       syncer.start([SKIP]);
       await syncer.caughtUp();
       await command([...REHEARSE, `${SKIP}=false`]);
       await run(standby, 'put test 1');
-      expect(await command(FAILOVER, 2)).toContain(`--accept-loss ${SKIP}=false`);
+      expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
       expect(await standby.etcdctl(['get', 'test'])).toBe('test\n1\n');
       await command([...FAILOVER, `${SKIP}=false`]);
     },

@@ -25,8 +25,7 @@ import type { RetireResult } from '../source/stream.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { announcePrimary } from './announce-primary.ts';
 import { retryHeldAuth } from './held-auth.ts';
-import { isNearQuota, refuseForKubernetes, warnIfCompacted } from './kept-history.ts';
-import { checkLeftovers } from './leftover-check.ts';
+import { isNearQuota } from './kept-history.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionOptions } from './promotion-options.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
@@ -38,6 +37,7 @@ import { PromotionReadiness } from './readiness.ts';
 import { keepLearner, startRetiring } from './retire-source.ts';
 import { revisionTarget } from './revisions.ts';
 import { settlePromoted } from './settle-promoted.ts';
+import { SideChecks } from './side-checks.ts';
 import { outcomeForClients } from './verdict.ts';
 import { grantWitness } from './witness.ts';
 
@@ -71,6 +71,7 @@ export class MirrorPromotion {
   readonly #context: PromotionContext;
   readonly #options: PromotionOptions;
   readonly #readiness: PromotionReadiness;
+  readonly #checks: SideChecks;
   readonly #startedMs = performance.now();
   readonly #cancelled = new AbortController();
   #step: PromotionStep = 'asking the source';
@@ -92,10 +93,6 @@ export class MirrorPromotion {
   #leaseReport: (() => LeaseReport) | undefined;
   #restoredLeases: ReadonlyMap<bigint, number> = new Map();
   #keepaliveDelays: ReadonlyMap<bigint, number> = new Map();
-  #sideChecks: Promise<void> | undefined;
-  #leftoverWarnings: PromotionStatus['warnings'] = [];
-  #sideWarnings: readonly PromotionIssue[] = [];
-  #historyWarnings: readonly string[] = [];
   #recordWarnings: readonly PromotionIssue[] = [];
   #error: SyncerError | undefined;
 
@@ -103,6 +100,7 @@ export class MirrorPromotion {
     this.#context = context;
     this.#options = options;
     this.request = options.request;
+    this.#checks = new SideChecks(context, this.#retry.bind(this));
     this.#readiness = new PromotionReadiness(context, {
       request: options.request,
       isLate: options.isLate === true,
@@ -141,6 +139,10 @@ export class MirrorPromotion {
     return this.#step === 'done' || this.#step === 'refused' || hasFailed;
   }
 
+  get keepsHistory(): boolean {
+    return this.#readiness.keepsHistory;
+  }
+
   get mirror(): Promotion['mirror'] {
     return outcomeForClients(this.#readiness.facts, this.request);
   }
@@ -164,13 +166,7 @@ export class MirrorPromotion {
       cluster_id: clusterId.toString(16),
       destination: config.destEndpoints.join(),
       ...verdict,
-      warnings: [
-        ...verdict.warnings,
-        ...this.#leftoverWarnings,
-        ...this.#sideWarnings,
-        ...this.#historyWarnings.map(text => ({ text })),
-        ...this.#recordWarnings,
-      ],
+      warnings: [...verdict.warnings, ...this.#checks.warnings, ...this.#recordWarnings],
       ...positionsOf(facts),
       promoted_at: opening && new Date(opening.atMs).toISOString(),
       complete: this.isOpen ? opening?.isComplete : undefined,
@@ -232,19 +228,14 @@ export class MirrorPromotion {
    * promotion record was written.
    */
   async run(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
-    this.#sideChecks = this.#options.findWarnings?.(replication, signal).then(texts => {
-      this.#sideWarnings = texts.map(text => ({ text }));
-    });
-    const refuse = () =>
-      refuseForKubernetes(this.#context, replication.destination.client, this.request);
-    await (this.request.dryRun
-      ? refuse()
-      : this.#retry("search for Kubernetes' keys", refuse, signal));
+    this.#checks.collect(this.#options.findWarnings?.(replication, signal));
+    await this.#checks.admit(this.request, replication, signal);
     await this.#assess(replication, signal);
-    await this.#checkLeftovers(replication, signal);
+    const { key } = this.#store(replication.destination.client);
+    await this.#checks.findLeftovers(replication, key, signal);
     if (this.request.dryRun) {
-      await this.#checkHistory(replication, signal);
-      await this.#sideChecks;
+      if (this.keepsHistory) await this.#checks.readHistory(replication, signal);
+      await this.#checks.settled();
       await this.#readiness.readLockKeys(replication);
       await this.#raiseIndex(replication, signal);
       this.#enter('done');
@@ -326,7 +317,7 @@ export class MirrorPromotion {
         signal,
       });
     }
-    await this.#sideChecks;
+    await this.#checks.settled();
     this.#enter('done');
   }
 
@@ -341,29 +332,8 @@ export class MirrorPromotion {
       return this.#seconds ?? 0;
     });
     await keep();
-    await this.#sideChecks;
+    await this.#checks.settled();
     this.#enter('done');
-  }
-
-  async #checkLeftovers(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
-    const { client, filter } = replication.destination;
-    const { state } = replication.storage;
-    const states = { resolved: state, confirmed: state.confirmedReader };
-    const checkpointKey = this.#store(client).key;
-    const text = await checkLeftovers({ client, checkpointKey, filter, states, signal });
-    this.#leftoverWarnings = text === undefined ? [] : [{ text }];
-  }
-
-  async #checkHistory(
-    { storage, destination }: PromotionPipeline,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { source } = this.#context.config;
-    if (!(this.#readiness.keepsHistory && hasRevisions(source))) return;
-    const { compactRevision, revision } = storage.state.confirmedReader;
-    const oldest = source === 'raft' ? Math.max(1, compactRevision) : revision + 1;
-    const check = () => warnIfCompacted(this.#context, destination.client, oldest);
-    this.#historyWarnings = await this.#retry("check the standby's history", check, signal);
   }
 
   #store(client: EtcdClient): PromotionRecordStore {
@@ -494,7 +464,7 @@ export class MirrorPromotion {
     const { text, missed, lost } = await retired();
     if (!rehearsal || config.source === 'raft') this.#retireText = text;
     this.#readiness.record({ missed, lost });
-    await this.#checkHistory(replication, signal);
+    if (this.keepsHistory) await this.#checks.readHistory(replication, signal);
     await this.#readiness.readRevision(client, signal);
     this.#restoredLeases = leases.restored;
     this.#keepaliveDelays = leases.keepaliveDelays;
@@ -601,9 +571,7 @@ export class MirrorPromotion {
       config,
       checkpointKey: this.#store(client).key,
       mayCompact: this.#readiness.facts.mayCompact !== false,
-      isNearQuota: this.#readiness.keepsHistory
-        ? () => isNearQuota(this.#context, client)
-        : undefined,
+      isNearQuota: this.keepsHistory ? () => isNearQuota(this.#context, client) : undefined,
       onProgress: this.#onProgress,
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       signal,

@@ -25,7 +25,7 @@ import {
 } from './failover-blocker.ts';
 import type { Promotable } from './promotable.ts';
 import type { PromotedCluster, PromotedLeases } from './promoted-leases.ts';
-import { AFFECTED_WATCHERS, describeRehearsedWatches } from './rehearsed-watches.ts';
+import { describeRehearsedWatches, RESTART_AFTER_FAILOVER } from './rehearsed-watches.ts';
 import { assessSourceUse, describeWrite } from './source-use.ts';
 
 const ALARM_TIMEOUT_MS = 2_000;
@@ -119,6 +119,11 @@ export class ReplicaPromotion implements Promotion {
     return this.#step === 'ending replication' || this.#promotedAt !== undefined;
   }
 
+  get keepsHistory(): boolean {
+    const { hasEndedReplication, keepsHistory } = this.#options.standby;
+    return hasEndedReplication ? keepsHistory : this.request.skipCompaction === true;
+  }
+
   /** The phase to show in the status; undefined to show the phase of replication. */
   get phase(): Phase | undefined {
     if (this.#step === 'refused' || this.request.dryRun) return undefined;
@@ -171,8 +176,8 @@ export class ReplicaPromotion implements Promotion {
 
   get #warnings(): readonly PromotionIssue[] {
     const { skipped = 0, excess = 0 } = this.#lostRevisions ?? {};
-    const { watchResetFailure, undoNotes = [], keepsHistory } = this.#options.standby;
-    const { dryRun, rehearsal, skipCompaction } = this.request;
+    const { watchResetFailure, undoNotes = [] } = this.#options.standby;
+    const [{ keepsHistory }, { rehearsal }] = [this, this.request];
     const mayLose = !(rehearsal || (this.#isSourceReachable && !this.#hasDirectWrites));
     const texts = [
       this.#hasDirectWrites && 'the source is still receiving writes, which will not be replicated',
@@ -182,10 +187,8 @@ export class ReplicaPromotion implements Promotion {
         `only ${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
       watchResetFailure !== undefined &&
         `could not cancel the watches that were open at the standby (${watchResetFailure}), and they may have seen lost writes: restart the standby's clients, API servers first`,
-      (dryRun ? skipCompaction === true : keepsHistory) && mayLose && MAY_KEEP_LOST_WRITES,
-      keepsHistory &&
-        this.#endsRehearsal &&
-        `${AFFECTED_WATCHERS} keeps the test's writes, and misses the source's from that time: restart those, proxies first`,
+      keepsHistory && this.#step !== 'refused' && mayLose && MAY_KEEP_LOST_WRITES,
+      keepsHistory && this.#endsRehearsal && RESTART_AFTER_FAILOVER,
       skipped > 0 &&
         !keepsHistory &&
         this.request.keepWatches === true &&

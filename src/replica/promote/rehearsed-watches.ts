@@ -4,10 +4,12 @@ import type { PromotionRequest } from '../../server/promotion/types.ts';
  * A watch moves on only when it receives an event. The others still wait at a revision that both
  * clusters share, so a member that installs the source's snapshot sends them what they have missed.
  */
-export const AFFECTED_WATCHERS =
+const AFFECTED_WATCHERS =
   'a watcher that has started or received a change while the standby was writable';
 
 export const RESTART_AFTER_UNDO = `open watches continue after the undo, but ${AFFECTED_WATCHERS} is ahead of the source, and silently misses changes: restart those afterwards, proxies first`;
+
+export const RESTART_AFTER_FAILOVER = `${AFFECTED_WATCHERS} keeps the test's writes, and misses the source's from that time: restart those, proxies first`;
 
 /** Says what a rehearsal and its undo do to the standby's watchers. */
 export function describeRehearsedWatches({ skipCompaction }: PromotionRequest): readonly string[] {

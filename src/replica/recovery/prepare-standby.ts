@@ -39,7 +39,7 @@ export interface PreparationOptions {
   readonly revisionsToSkip: number;
   readonly keepWatches: boolean;
   /** It implies `keepWatches`. */
-  readonly keepsHistory?: boolean;
+  readonly keepsHistory: boolean;
   /** Called before each mark is proposed. The first one is the point of no return. */
   readonly onMark: (mark: StandbyOnlyMark) => void;
   readonly warn: (text: string) => void;
@@ -107,7 +107,7 @@ export class StandbyPreparation {
   }
 
   async #skipRevisions(from: number): Promise<void> {
-    const { revisionsToSkip, keepsHistory = false, warn } = this.#options;
+    const { revisionsToSkip, keepsHistory, warn } = this.#options;
     let revision = await this.#writeKey([]);
     if (revision === from) revision = await this.#writeKey(await this.#findNoSpaceAlarms());
     if (revision === from)

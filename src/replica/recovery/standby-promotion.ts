@@ -8,6 +8,7 @@ import { WOULD_FREE_QUOTA } from '../../clusters/free-quota.ts';
 import { remainingGrace, suggestGrace } from '../../clusters/inherited-leases/grace.ts';
 import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
+import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import {
@@ -26,7 +27,7 @@ import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
-import { warnIfClosed } from '../promote/primary-entry.ts';
+import { detectKubernetes, warnIfClosed } from '../promote/primary-entry.ts';
 import { PromotedLeases } from '../promote/promoted-leases.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { RehearsalKey } from '../records/promotion-key.ts';
@@ -44,6 +45,8 @@ import { takeLead } from './take-lead.ts';
 
 /** The limit for --bump-revision. The members need minutes to skip this many. */
 const MAX_BUMP = 10_000_000;
+/** The limit with --skip-compaction, where each takes about 100 bytes of the quota. */
+const MAX_UNCOMPACTED_BUMP = 1_000_000;
 const WRITE_BATCH_BYTES = 32 * 1024;
 const IF_REVERSED =
   'If a switchover or failback has made the other cluster the standby, name that one with --standby-peers';
@@ -98,12 +101,13 @@ export class ReplicaStandbyPromotion {
     this.#context = context;
     this.#request = request;
     this.#revisionsToSkip = request.bumpMargin || MAX_SKIPPED_REVISIONS;
+    const maxBump = request.skipCompaction ? MAX_UNCOMPACTED_BUMP : MAX_BUMP;
     const problem = [
       context.config.standbyPeers.length + context.config.destEndpoints.length === 0 &&
         "set --standby-peers to a member's peer URL, or --dest-endpoints",
       request.check && '--check is not supported with --mode=replica',
-      (this.#revisionsToSkip < MIN_SKIPPED_REVISIONS || this.#revisionsToSkip > MAX_BUMP) &&
-        `--bump-revision must be between ${MIN_SKIPPED_REVISIONS} and ${MAX_BUMP}`,
+      (this.#revisionsToSkip < MIN_SKIPPED_REVISIONS || this.#revisionsToSkip > maxBump) &&
+        `--bump-revision must be between ${MIN_SKIPPED_REVISIONS} and ${maxBump}`,
     ].find(Boolean);
     if (problem) throw new SyncerError('CONFIG_INVALID', problem);
   }
@@ -199,6 +203,11 @@ export class ReplicaStandbyPromotion {
     if (remaining.length <= real.length) return await this.#finishOther(survey, signal);
     this.#compaction ??= checkStandbyCompaction(this.#context, clientPorts, signal);
     await this.#requireUnserved(survey, mark, signal);
+    if (this.#request.skipCompaction) {
+      if (await detectKubernetes(this.#context, clientPorts, signal))
+        throw kubernetesRefusal(this.#request, true);
+      this.#warnings.add(MAY_KEEP_LOST_WRITES);
+    }
     this.#warnOfUnknowns(survey);
     if (this.#request.dryRun) await this.#checkSnapshotFolder();
     if (this.#request.dryRun) return await this.#inspect(survey, signal);
@@ -267,7 +276,8 @@ export class ReplicaStandbyPromotion {
       leader,
       clientPorts,
       revisionsToSkip: this.#revisionsToSkip,
-      keepWatches: this.#request.keepWatches === true,
+      keepWatches: this.#keepsWatches,
+      keepsHistory: this.#request.skipCompaction === true,
       onMark: mark => {
         this.#mark = mark;
         this.#hasPrepared = mark.step === 'releasing';
@@ -368,6 +378,10 @@ export class ReplicaStandbyPromotion {
     throw new SyncerError('CONFIG_INVALID', text);
   }
 
+  get #keepsWatches(): boolean {
+    return Boolean(this.#request.keepWatches || this.#request.skipCompaction);
+  }
+
   get #own(): OwnData {
     return required(this.#ownData, 'the survey');
   }
@@ -392,7 +406,7 @@ export class ReplicaStandbyPromotion {
   }
 
   async #checkSnapshotFolder(): Promise<void> {
-    if (this.#request.keepWatches) return;
+    if (this.#keepsWatches) return;
     try {
       await using _ = await createSnapshotFolder(this.#context.config);
     } catch (error) {

@@ -30,6 +30,8 @@ export interface Promotion {
   readonly request: PromotionRequest;
   /** undefined = it has not started yet. */
   readonly status: PromotionStatus | undefined;
+  /** --skip-compaction as it applies. A resumed promotion has it from its record. */
+  readonly keepsHistory?: boolean;
   /** Mirror mode only. A `migration` has no clients of etcd yet. */
   readonly mirror?: MirrorOutcome | 'migration' | undefined;
   /** The phase to report for the process; undefined = report the replication's phase. */

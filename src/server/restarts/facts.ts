@@ -39,12 +39,13 @@ function predictRevisions(
 /** Returns the promotion's status, with its restarts once clients can switch or a dry run has ended. */
 export function withRestarts(
   status: PromotionStatus,
-  { request, mirror }: Pick<Promotion, 'request' | 'mirror'>,
+  { request: given, mirror, keepsHistory }: Pick<Promotion, 'request' | 'keepsHistory' | 'mirror'>,
   clients: Clients,
 ): PromotionStatus {
   if (status.promoted_before || status.rehearsal || mirror === 'migration') return status;
   const isDone = status.complete !== undefined;
   if (!(isDone || (status.dry_run && status.step === 'done'))) return status;
+  const request = keepsHistory === undefined ? given : { ...given, skipCompaction: keepsHistory };
   const isFailover = request.acceptLoss && status.complete !== true;
   return { ...status, restarts: findRestarts({ clients, request, isFailover, isDone, mirror }) };
 }

@@ -1,0 +1,72 @@
+import type { ByteString } from '../../base/model/bytes.ts';
+import type { Context } from '../../config/context.ts';
+import type { PromotionIssue, PromotionRequest } from '../../server/promotion/types.ts';
+import { hasRevisions } from '../guards/revisions.ts';
+import { refuseForKubernetes, warnIfCompacted } from './kept-history.ts';
+import { checkLeftovers } from './leftover-check.ts';
+import type { PromotionPipeline } from './promotion-pipeline.ts';
+
+type Retry = <T>(what: string, attempt: () => Promise<T>, signal: AbortSignal) => Promise<T>;
+
+/** A promotion's checks of what the standby holds. readiness.ts checks how far it has got. */
+export class SideChecks {
+  readonly #context: Context;
+  readonly #retry: Retry;
+  #running: Promise<void> | undefined;
+  #leftovers: string | undefined;
+  #background: readonly string[] = [];
+  #history: readonly string[] = [];
+
+  constructor(context: Context, retry: Retry) {
+    this.#context = context;
+    this.#retry = retry;
+  }
+
+  get warnings(): readonly PromotionIssue[] {
+    return [this.#leftovers ?? [], this.#background, this.#history].flat().map(text => ({ text }));
+  }
+
+  /** Adds warnings that clients do not have to wait for. */
+  collect(finding: Promise<readonly string[]> | undefined): void {
+    this.#running = finding?.then(texts => {
+      this.#background = texts;
+    });
+  }
+
+  async settled(): Promise<void> {
+    await this.#running;
+  }
+
+  /** Throws if the standby's data rules out the request. Only a dry run fails if it is down. */
+  async admit(
+    request: PromotionRequest,
+    { destination }: PromotionPipeline,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const refuse = () => refuseForKubernetes(this.#context, destination.client, request);
+    await (request.dryRun ? refuse() : this.#retry("search for Kubernetes' keys", refuse, signal));
+  }
+
+  async findLeftovers(
+    { destination, storage }: PromotionPipeline,
+    checkpointKey: ByteString,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { client, filter } = destination;
+    const states = { resolved: storage.state, confirmed: storage.state.confirmedReader };
+    this.#leftovers = await checkLeftovers({ client, checkpointKey, filter, states, signal });
+  }
+
+  /** For --skip-compaction. Only the raft source knows the source's compactions. */
+  async readHistory(
+    { destination, storage }: PromotionPipeline,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { source } = this.#context.config;
+    if (!hasRevisions(source)) return;
+    const { compactRevision, revision } = storage.state.confirmedReader;
+    const oldest = source === 'raft' ? Math.max(1, compactRevision) : revision + 1;
+    const check = () => warnIfCompacted(this.#context, destination.client, oldest);
+    this.#history = await this.#retry("check the standby's history", check, signal);
+  }
+}
