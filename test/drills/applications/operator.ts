@@ -13,8 +13,7 @@ import { identityIn } from './pki.ts';
 import { Service } from './service.ts';
 
 const REPLICATING_MS = 300_000;
-/** Each poll starts a process. */
-const POLL_MS = 2_000;
+const POLL_MS = 1_000;
 const SIDES = ['source', 'dest'];
 
 interface Status {
@@ -72,11 +71,12 @@ export class Operator implements AsyncDisposable {
 
   /** Waits, as with `status --watch`, and returns the kinds of restart that `status` then predicts. */
   async untilReplicating(): Promise<string[]> {
+    const { local } = await this.#host.openPort(9380);
     let status: Status | undefined;
     const isReplicating = async (): Promise<boolean> => {
       await sleep(POLL_MS);
-      status = JSON.parse(await this.#run(['status', '--json', `--config=${this.#config}`]));
-      return status?.phase === 'replicating' && status.restarts !== undefined;
+      status = (await (await fetch(`http://127.0.0.1:${local}/status`)).json()) as Status;
+      return status.phase === 'replicating' && status.restarts !== undefined;
     };
     await until(isReplicating, 'replication', REPLICATING_MS);
     return status?.restarts?.map(({ kind }) => kind) ?? [];

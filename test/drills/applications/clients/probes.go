@@ -15,7 +15,7 @@ import (
 )
 
 // The shortest gap in a registration is go-zero's, which lasts a second.
-const pollInterval = 250 * time.Millisecond
+const pollInterval = 400 * time.Millisecond
 
 // observe shows the providers that one member stores. It polls, because an open watch would
 // change what etcd-syncer does.
