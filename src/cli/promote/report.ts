@@ -123,7 +123,7 @@ export function standbyOnlyText(status: PromotionStatus): string {
 /** Returns the URLs that clients switch to. A member that has never started has published none. */
 export function destinationText({ destination, client_urls }: PromotionStatus): string {
   if (client_urls === undefined) return destination;
-  return client_urls.length > 0 ? client_urls.join() : `${destination} (peer URLs)`;
+  return client_urls.length > 0 ? [...new Set(client_urls)].join() : `${destination} (peer URLs)`;
 }
 
 function reportText(status: PromotionStatus, all: readonly Row[], refusal?: string): string {

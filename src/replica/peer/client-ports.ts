@@ -16,6 +16,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 import { fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
+import { clientUrlsOf } from './client-urls.ts';
 
 export interface ClientPortsOptions {
   /** The standby's real members. */
@@ -97,7 +98,8 @@ export class ClientPorts implements Disposable {
       );
       return (await Promise.all(probes)).filter(port => port !== undefined);
     };
-    const [first, ...others] = await usablePorts(advertised, endpoints.map(urlOf), probeUrl);
+    const { own, fallbacks } = clientUrlsOf(member.id, members, endpoints.map(urlOf));
+    const [first, ...others] = await usablePorts(own, fallbacks, probeUrl);
     if (first !== undefined) return [first, ...others];
     throw new SyncerError('STANDBY_UNREACHABLE', [...reasons].join('; '));
   }
@@ -161,11 +163,11 @@ export class ClientPorts implements Disposable {
  */
 async function usablePorts(
   advertised: readonly string[],
-  configured: readonly string[],
+  fallbacks: readonly string[],
   probe: (url: string) => Promise<readonly ClientPort[]>,
 ): Promise<readonly ClientPort[]> {
   const probes = new Map(advertised.map(url => [url, probe(url)]));
-  const found = await firstAnswering([...new Set([...advertised, ...configured])], async url => {
+  const found = await firstAnswering([...new Set([...advertised, ...fallbacks])], async url => {
     probes.set(url, probes.get(url) ?? probe(url));
     if ((await probes.get(url))?.length === 0) throw new Error(`${url} has no usable port`);
   }).catch(() => undefined);

@@ -1,0 +1,33 @@
+import type { Member } from '../../base/model/changes.ts';
+import { hostsOf } from '../../config/hosts.ts';
+
+type Listed = Pick<Member, 'id' | 'peerUrls' | 'clientUrls'>;
+
+export interface ClientUrls {
+  /** Those that only this member advertises. */
+  readonly own: readonly string[];
+  /** The likeliest first. */
+  readonly fallbacks: readonly string[];
+}
+
+/**
+ * Returns where to look for a member's client port. A URL that others advertise too comes last: at a
+ * gateway, each connection may reach another member, or the other cluster.
+ */
+export function clientUrlsOf(
+  id: bigint,
+  members: readonly Listed[],
+  endpoints: readonly string[],
+): ClientUrls {
+  const { clientUrls = [], peerUrls = [] } = members.find(member => member.id === id) ?? {};
+  const isShared = (url: string): boolean =>
+    members.some(member => member.id !== id && member.clientUrls.includes(url));
+  const isAtPeerHost = (url: string): boolean =>
+    hostsOf([url]).some(host => hostsOf(peerUrls).includes(host));
+  const fallbacks = [
+    ...endpoints.filter(isAtPeerHost),
+    ...endpoints,
+    ...clientUrls.filter(isShared),
+  ];
+  return { own: clientUrls.filter(url => !isShared(url)), fallbacks: [...new Set(fallbacks)] };
+}
