@@ -385,10 +385,6 @@ export class ReplicaPromotion implements Promotion {
       if (!(await orAborted(standby.hasCorruptAlarm(), deadline))) return;
     } catch (error) {
       logger.warn({ reason: errorText(error) }, "could not read the standby's alarms");
-      if (this.request.dryRun && this.request.leaseGrace > 0)
-        this.#extraWarnings.push(
-          "--lease-grace needs the standby's client ports, which did not respond",
-        );
       return;
     }
     const text =
