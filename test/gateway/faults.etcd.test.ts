@@ -107,6 +107,22 @@ test('clients leave a frozen member, and discovered members outlive the configur
   source.members[0]?.signal('SIGCONT');
 });
 
+test('a gateway that has missed a failover waits for a slow site before it serves the old primary', async () => {
+  await using source = await EtcdCluster.start({ programs });
+  await using promoted = await EtcdCluster.start({ programs });
+  const [standby, primary] = [(await headerOf(source)).id, (await headerOf(promoted)).id];
+  const record = { format: 1, epoch: 1, primary, standby, cause: 'promotion', open: true };
+  await run(
+    promoted,
+    `put __etcd_syncer__/primary/${primary}-${standby} ${JSON.stringify(record)}`,
+  );
+  await using line = await FaultLink.start(promoted.endpoints[0]);
+  line.set({ delayMs: 500 });
+  await using gateway = await GatewayProcess.start(between(source, { endpoints: [line.url] }));
+  await gateway.untilServing('destination');
+  expect(gateway.program.stdout + gateway.program.stderr).not.toContain('"to":"source"');
+});
+
 test('a second path is used only while the first is silent', async () => {
   await using source = await EtcdCluster.start({ programs });
   await using line = await FaultLink.start(source.endpoints[0]);

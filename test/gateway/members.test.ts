@@ -1,11 +1,15 @@
 import { expect, test } from 'vitest';
 import { discoverUrls, PathChoice } from '../../src/gateway/reading/members.ts';
 
-test('discovery adds only URLs that are like those in use', () => {
+test('discovery adds only the own URLs of a member that are like those in use', () => {
   const configured = ['https://a:1'];
   const advertised = [
-    ['https://a:1', 'https://a:2'],
-    ['https://b:1', 'http://b:2', 'https://localhost:1', 'https://0.0.0.0:1', 'unix://b', '?'],
+    { clientUrls: ['https://a:1', 'https://a:2', 'https://b:23790'], peerUrls: ['https://a:3'] },
+    {
+      clientUrls: ['https://b:1', 'http://b:2', 'https://b:23790', '?'],
+      peerUrls: ['https://b:3'],
+    },
+    { clientUrls: ['https://localhost:1', 'https://gateway:1'], peerUrls: ['https://localhost:3'] },
   ];
   expect(discoverUrls(advertised, configured, configured)).toEqual(['https://b:1']);
   expect(discoverUrls(advertised, ['https://nat:1'], ['https://nat:1'])).toEqual([]);

@@ -6,7 +6,10 @@ import { MemberReader, type MemberReaderOptions, type Reading } from './member-r
 import { discoverUrls, PathChoice } from './members.ts';
 
 /** How long a starting gateway waits for an endpoint that does not respond at all. */
-const START_MS = 2_000;
+const IDENTIFY_MS = 2_000;
+/** How long it waits for a cluster, even one that fails at once: the network may still be starting. */
+const START_MS = 3_000;
+const SLOW_START_MS = 15_000;
 /** How long a member may fail while another works. After an election, they recover one by one. */
 const EVICT_MS = 2_000;
 
@@ -38,8 +41,10 @@ export class ClusterReader implements AsyncDisposable {
 
   /** True while the first view may still arrive. */
   get isStarting(): boolean {
-    if (this.view !== undefined) return false;
-    return this.#isIdentifying || this.#own.some(member => member.isUntried);
+    if (this.view !== undefined || this.#members.length === 0) return false;
+    const isSlow =
+      this.#members.some(each => each.isSlow) || this.#own.some(each => each.isUntried);
+    return performance.now() - this.#startedMs < (isSlow ? SLOW_START_MS : START_MS);
   }
 
   /** One URL for each healthy member. */
@@ -117,7 +122,7 @@ export class ClusterReader implements AsyncDisposable {
   }
 
   get #isIdentifying(): boolean {
-    if (performance.now() - this.#startedMs >= START_MS) return false;
+    if (performance.now() - this.#startedMs >= IDENTIFY_MS) return false;
     return this.#members.some(member => member.isUntried && member.clusterId === undefined);
   }
 

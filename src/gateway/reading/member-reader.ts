@@ -1,6 +1,7 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { startRepeating } from '../../base/util/pause.ts';
 import { askEndpoint } from '../../clusters/ask-endpoint.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
@@ -10,9 +11,10 @@ import { primaryPrefix } from '../../clusters/primary/record.ts';
 import { LOGIN_RETRY_MS, type TokenOptions } from '../../etcd/client/auth-token.ts';
 import { clusterMismatch } from '../../etcd/client/cluster-identity.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
+import { isDeadlineExceeded, isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
+import type { Advertised } from './members.ts';
 
 /** The pause between two polls of the records, which a member answers from its own data. */
 const POLL_MS = 150;
@@ -30,8 +32,8 @@ export interface Reading {
   readonly view: ClusterView;
   readonly startedMs: number;
   readonly memberId: bigint;
-  /** The client URLs of each voting member. */
-  readonly advertised: readonly (readonly string[])[];
+  /** Of the voting members. */
+  readonly advertised: readonly Advertised[];
 }
 
 export interface MemberReaderOptions {
@@ -65,19 +67,27 @@ export class MemberReader implements AsyncDisposable {
   #records: string | undefined;
   #changedMs = Number.NEGATIVE_INFINITY;
   #retryMs = 0;
+  #wasAdmitted = false;
   #refusals = { count: 0, untilMs: 0 };
 
   constructor(url: string, options: MemberReaderOptions) {
     this.url = url;
     this.#options = options;
     this.#loop = startRepeating(
-      signal => this.#step(signal).catch(error => this.#fail(toSyncerError(error))),
+      signal =>
+        orAborted(this.#step(signal), signal).catch(error => this.#fail(toSyncerError(error))),
       POLL_MS,
     );
   }
 
   get isUntried(): boolean {
     return this.reading === undefined && this.error === undefined;
+  }
+
+  /** True if the member has responded, and its first reading is only late. */
+  get isSlow(): boolean {
+    if (!this.#wasAdmitted || this.reading !== undefined) return false;
+    return this.error === undefined || isDeadlineExceeded(this.error);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -92,7 +102,8 @@ export class MemberReader implements AsyncDisposable {
     const client = this.#client;
     if (client === undefined) return;
     signal.throwIfAborted();
-    if (this.#options.shouldPoll(this)) await this.#pollRecords(client);
+    if (this.#records === undefined || this.#options.shouldPoll(this))
+      await this.#pollRecords(client);
     if (this.#isReadDue) await this.#read(client);
   }
 
@@ -105,6 +116,7 @@ export class MemberReader implements AsyncDisposable {
     this.clusterId = answer.clusterId;
     if (this.reading?.view.clusterId !== this.clusterId) this.reading = undefined;
     if (!isRefused && this.clusterId === this.#options.clusterId()) {
+      this.#wasAdmitted = true;
       const calls = { side, usesHttp2: true, waitsForLeader: true, deadlineMs: DEADLINE_MS };
       return connectToMember(this.url, tls, { ...login(), ...calls });
     }
@@ -145,7 +157,9 @@ export class MemberReader implements AsyncDisposable {
     }
     const view = await readClusterView(client, this.#options.checkpointPrefix, members);
     this.#requireCluster(view.clusterId);
-    const advertised = members.filter(each => !each.isLearner).map(each => each.clientURLs ?? []);
+    const advertised = members
+      .filter(each => !each.isLearner)
+      .map(each => ({ clientUrls: each.clientURLs ?? [], peerUrls: each.peerURLs ?? [] }));
     this.reading = { view, startedMs, memberId: toId(header?.member_id), advertised };
     this.error = undefined;
     this.#refusals = { count: 0, untilMs: 0 };
@@ -170,8 +184,7 @@ export class MemberReader implements AsyncDisposable {
       // This drops the token too. A restored member would wait forever for the raft index in it.
       this.#disconnect();
       this.clusterId = undefined;
-      // A proxy would otherwise get a login for each attempt.
-      this.#retryMs = nowMs + (error.code === 'CONFIG_INVALID' ? LOGIN_RETRY_MS : RECONNECT_MS);
+      this.#retryMs = nowMs + retryDelayMs(error);
     }
     this.#setHealthy(isRefused && this.isHealthy);
   }
@@ -186,4 +199,10 @@ export class MemberReader implements AsyncDisposable {
     this.#client?.close();
     this.#client = undefined;
   }
+}
+
+function retryDelayMs(error: SyncerError): number {
+  // A proxy would otherwise get a login for each attempt.
+  if (error.code === 'CONFIG_INVALID') return LOGIN_RETRY_MS;
+  return isDeadlineExceeded(error) ? 0 : RECONNECT_MS;
 }

@@ -1,6 +1,6 @@
 import { ReturnDamper } from '../../base/net/paths.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
-import { isWildcard } from '../../config/values.ts';
+import { hostsOf } from '../../config/hosts.ts';
 
 /* Decides at which URLs a cluster's members are reached. Pure. */
 
@@ -9,22 +9,33 @@ const MAX_DISCOVERED = 32;
 /** Paths that begin to work this close together show that the member was down, and not a path. */
 const TOGETHER_MS = 1_000;
 
+export interface Advertised {
+  readonly clientUrls: readonly string[];
+  readonly peerUrls: readonly string[];
+}
+
 /**
  * Returns the advertised URLs of the members that `configured` lacks, so that the gateway outlives
  * their replacement. There are none unless an advertised URL is among those in use: behind NAT or
  * a load balancer, they may lead anywhere.
  */
 export function discoverUrls(
-  advertised: readonly (readonly string[])[],
+  advertised: readonly Advertised[],
   configured: readonly string[],
   inUse: readonly string[],
 ): readonly string[] {
-  const model = advertised.flat().find(url => inUse.includes(url));
+  const all = advertised.flatMap(({ clientUrls }) => clientUrls);
+  const model = all.find(url => inUse.includes(url));
   if (model === undefined) return [];
+  // Members may advertise the gateways' address, for clients that synchronize their endpoints.
+  const ownUrls = ({ clientUrls, peerUrls }: Advertised): readonly string[] =>
+    clientUrls
+      .filter(url => URL.canParse(url) && all.indexOf(url) === all.lastIndexOf(url))
+      .filter(url => hostsOf(peerUrls).includes(new URL(url).hostname));
   return advertised
-    .filter(urls => !urls.some(url => configured.includes(url)))
-    .flat()
-    .filter(url => URL.canParse(url) && !isWildcard(url) && isAlike(new URL(url), new URL(model)))
+    .filter(({ clientUrls }) => !clientUrls.some(url => configured.includes(url)))
+    .flatMap(ownUrls)
+    .filter(url => isAlike(new URL(url), new URL(model)))
     .slice(0, MAX_DISCOVERED);
 }
 
