@@ -37,8 +37,11 @@ export class Metrics {
       else if (kind === 'gauge') this.#metrics.set(name, new Gauge(common));
       else this.#metrics.set(name, new Histogram({ ...common, buckets: BUCKET_SECONDS }));
     }
-    collectDefaultMetrics({ register: this.#registry });
-    this.#eventLoopDelay.enable();
+    // Sampling every 10 ms would cost an idle gateway more than its work.
+    const isGateway = configuration === 'gateway';
+    const eventLoopMonitoringPrecision = isGateway ? 1_000 : 10;
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision });
+    if (!isGateway) this.#eventLoopDelay.enable();
   }
 
   add(name: NameOf<'counter'>, amount = 1, labels: Labels = {}): void {

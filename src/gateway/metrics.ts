@@ -13,7 +13,9 @@ export function setMetrics(metrics: Metrics, status: GatewayStatus, stats: Forwa
   );
   metrics.set('etcd_syncer_gateway_problems', problems.length);
   for (const cluster of PAIR_SIDES.filter(side => clusters[side].members.length > 0)) {
-    const healthy = clusters[cluster].members.filter(member => member.in_use).length;
+    const healthy = clusters[cluster].members.filter(
+      member => member.healthy && member.in_use,
+    ).length;
     metrics.set('etcd_syncer_gateway_serving', Number(serving === cluster), { cluster });
     metrics.set('etcd_syncer_gateway_healthy_members', healthy, { cluster });
   }

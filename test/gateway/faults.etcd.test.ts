@@ -123,6 +123,18 @@ test('a gateway that has missed a failover waits for a slow site before it serve
   expect(gateway.program.stdout + gateway.program.stderr).not.toContain('"to":"source"');
 });
 
+test('a primary whose reads time out keeps its clients', async () => {
+  await using source = await EtcdCluster.start({ programs });
+  await using line = await FaultLink.start(source.endpoints[0]);
+  await using gateway = await GatewayProcess.start(between({ endpoints: [line.url] }, DOWN));
+  await gateway.untilServing('source');
+  line.set({ delayMs: 1_600 });
+  await gateway.until(
+    ({ gateway: { serving, clusters } }) =>
+      serving === 'source' && !clusters.source.members[0]?.healthy,
+  );
+});
+
 test('a second path is used only while the first is silent', async () => {
   await using source = await EtcdCluster.start({ programs });
   await using line = await FaultLink.start(source.endpoints[0]);

@@ -34,7 +34,7 @@ export class ClusterReader implements AsyncDisposable {
     this.#members = [...urls].map(url => this.#startReader(url));
   }
 
-  /** undefined without a healthy member. */
+  /** undefined without a usable member. */
   get view(): ClusterView | undefined {
     return this.#latest?.view;
   }
@@ -47,7 +47,7 @@ export class ClusterReader implements AsyncDisposable {
     return performance.now() - this.#startedMs < (isSlow ? SLOW_START_MS : START_MS);
   }
 
-  /** One URL for each healthy member. */
+  /** One URL for each usable member. */
   get inUse(): readonly string[] {
     return this.#inUse;
   }
@@ -83,7 +83,7 @@ export class ClusterReader implements AsyncDisposable {
 
   /** Follows the member list, and chooses each member's path. */
   async update(): Promise<void> {
-    const paths = this.#healthy.flatMap(({ url, sinceMs, reading }) =>
+    const paths = this.#usable.flatMap(({ url, sinceMs, reading }) =>
       reading === undefined ? [] : { url, sinceMs, memberId: reading.memberId },
     );
     this.#inUse = this.#paths.choose(paths, performance.now());
@@ -103,13 +103,18 @@ export class ClusterReader implements AsyncDisposable {
   }
 
   #startReader(url: string): MemberReader {
-    const { route, side } = this.#options;
     return new MemberReader(url, {
       ...this.#options,
       clusterId: () => this.#clusterId,
-      // A promotion writes at the other cluster, where a dead member must not hide the record.
-      shouldPoll: member => route().serving !== side || member === this.#healthy[0],
+      shouldPoll: member =>
+        this.#expectsRecord && member === this.#healthy.find(each => !each.isStalled),
     });
+  }
+
+  /** A record is written at the cluster that becomes primary, or at one whose promotion is undone. */
+  get #expectsRecord(): boolean {
+    const { serving, memory } = this.#options.route();
+    return serving !== this.#options.side || memory.claim !== undefined;
   }
 
   get #clusterId(): bigint | undefined {
@@ -135,9 +140,18 @@ export class ClusterReader implements AsyncDisposable {
     return this.#own.filter(member => member.isHealthy);
   }
 
+  /** Without a healthy member, a slow one serves clients better than none. */
+  get #usable(): readonly MemberReader[] {
+    const healthy = this.#healthy;
+    return healthy.length > 0 ? healthy : this.#own.filter(member => member.isOverloaded);
+  }
+
   /** Reads are linearizable, so the one that began last is not outdated by any that had ended. */
   get #latest(): Reading | undefined {
-    const readings = this.#healthy.flatMap(({ reading }) => reading ?? []);
+    const id = this.#usable[0]?.clusterId;
+    const readings = this.#members
+      .flatMap(({ reading }) => reading ?? [])
+      .filter(({ view }) => view.clusterId === id);
     return readings.sort((a, b) => b.startedMs - a.startedMs)[0];
   }
 

@@ -17,13 +17,15 @@ import { keysUnder } from '../../etcd/client/prefix.ts';
 import type { Advertised } from './members.ts';
 
 /** The pause between two polls of the records, which a member answers from its own data. */
-const POLL_MS = 150;
+const POLL_MS = 250;
 /** The time between two full reads, which involve the leader, and so prove the member's health. */
-const READ_MS = 2_000;
+const READ_MS = 5_000;
 /** A promotion ends shortly after its record is written, so each poll is then a full read. */
 const AFTER_CHANGE_MS = 10_000;
-const RECONNECT_MS = 500;
+const RECONNECT_MS = 1_000;
 const DEADLINE_MS = 3_000;
+/** A busy member is slow to hash a password, and a second attempt would only add to its load. */
+const LOGIN_MS = 20_000;
 const LOGIN_BACKOFF = { firstMs: 1_000, maxMs: LOGIN_RETRY_MS };
 const MAX_RECORDS = 1_000;
 const REFUSED_LOGIN = /_(UNAUTHORISED|PERMISSION)$|^CONFIG_FILE$/;
@@ -68,16 +70,14 @@ export class MemberReader implements AsyncDisposable {
   #changedMs = Number.NEGATIVE_INFINITY;
   #retryMs = 0;
   #wasAdmitted = false;
+  #isLoggedIn = false;
+  #busySinceMs: number | undefined;
   #refusals = { count: 0, untilMs: 0 };
 
   constructor(url: string, options: MemberReaderOptions) {
     this.url = url;
     this.#options = options;
-    this.#loop = startRepeating(
-      signal =>
-        orAborted(this.#step(signal), signal).catch(error => this.#fail(toSyncerError(error))),
-      POLL_MS,
-    );
+    this.#loop = startRepeating(signal => this.#tick(signal), POLL_MS);
   }
 
   get isUntried(): boolean {
@@ -90,21 +90,55 @@ export class MemberReader implements AsyncDisposable {
     return this.error === undefined || isDeadlineExceeded(this.error);
   }
 
+  /** True if the member responds and has been read before, but its reads now time out. */
+  get isOverloaded(): boolean {
+    return this.reading !== undefined && isDeadlineExceeded(this.error);
+  }
+
+  /** True if a request has been in flight for so long that another member should be polled. */
+  get isStalled(): boolean {
+    return this.#busySinceMs !== undefined && performance.now() - this.#busySinceMs > POLL_MS;
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     const stopped = this.#loop[Symbol.asyncDispose]();
     this.#disconnect();
     await stopped;
   }
 
+  async #tick(signal: AbortSignal): Promise<void> {
+    if (!this.#isDue) return;
+    this.#busySinceMs = performance.now();
+    await orAborted(this.#step(signal), signal).catch(error => this.#fail(toSyncerError(error)));
+    this.#busySinceMs = undefined;
+  }
+
+  get #isDue(): boolean {
+    if (this.#client !== undefined) return this.#isReadDue || this.#options.shouldPoll(this);
+    return this.#mayLogIn || performance.now() >= this.#retryMs;
+  }
+
+  get #mayLogIn(): boolean {
+    const isOwn = this.clusterId !== undefined && this.clusterId === this.#options.clusterId();
+    return isOwn && performance.now() >= this.#refusals.untilMs;
+  }
+
   async #step(signal: AbortSignal): Promise<void> {
-    if (performance.now() < this.#retryMs) return;
     this.#client ??= await this.#connect(signal);
-    const client = this.#client;
-    if (client === undefined) return;
-    signal.throwIfAborted();
+    if (this.#client === undefined) return;
+    const client = this.#isLoggedIn ? this.#client : await this.#logIn(this.#client);
     if (this.#records === undefined || this.#options.shouldPoll(this))
       await this.#pollRecords(client);
     if (this.#isReadDue) await this.#read(client);
+  }
+
+  /** Replaces the client by one with its token, and with the deadline for reads. */
+  async #logIn(client: EtcdClient): Promise<EtcdClient> {
+    await client.isAuthEnabled();
+    this.#client = client.onNewConnection(this.url, { deadlineMs: DEADLINE_MS });
+    this.#isLoggedIn = true;
+    client.close();
+    return this.#client;
   }
 
   /** Returns undefined unless the endpoint may be given the login. */
@@ -115,14 +149,14 @@ export class MemberReader implements AsyncDisposable {
     const answer = await askEndpoint(this.url, { side, tls, signal, requiresLeader: isRefused });
     this.clusterId = answer.clusterId;
     if (this.reading?.view.clusterId !== this.clusterId) this.reading = undefined;
-    if (!isRefused && this.clusterId === this.#options.clusterId()) {
+    if (this.#mayLogIn) {
       this.#wasAdmitted = true;
-      const calls = { side, usesHttp2: true, waitsForLeader: true, deadlineMs: DEADLINE_MS };
+      const calls = { side, usesHttp2: true, waitsForLeader: true, deadlineMs: LOGIN_MS };
       return connectToMember(this.url, tls, { ...login(), ...calls });
     }
     // The gateway's own login is no reason to keep clients from a member that has a leader.
     this.#setHealthy(isRefused && this.reading !== undefined);
-    this.#retryMs = performance.now() + RECONNECT_MS;
+    this.#retryMs = performance.now() + READ_MS;
     return undefined;
   }
 
@@ -180,10 +214,10 @@ export class MemberReader implements AsyncDisposable {
       const count = this.#refusals.count + 1;
       this.#refusals = { count, untilMs: nowMs + backoffMs(count, LOGIN_BACKOFF) };
       this.#disconnect();
-    } else if (!isElecting) {
+    } else if (!isElecting || this.#client === undefined) {
+      if (this.#client === undefined || !isDeadlineExceeded(error)) this.clusterId = undefined;
       // This drops the token too. A restored member would wait forever for the raft index in it.
       this.#disconnect();
-      this.clusterId = undefined;
       this.#retryMs = nowMs + retryDelayMs(error);
     }
     this.#setHealthy(isRefused && this.isHealthy);
@@ -198,6 +232,7 @@ export class MemberReader implements AsyncDisposable {
   #disconnect(): void {
     this.#client?.close();
     this.#client = undefined;
+    this.#isLoggedIn = false;
   }
 }
 
