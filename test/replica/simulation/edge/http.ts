@@ -219,7 +219,7 @@ class Server extends EventEmitter {
     return this.#port !== undefined;
   }
 
-  listen(port: number, _address?: string, onListening?: () => void): void {
+  listen(port: number, _address?: string, _backlog?: number, onListening?: () => void): void {
     this.#host.after(0, () => {
       if (this.#host.listeners.has(port)) {
         this.emit('error', systemError('EADDRINUSE', `port ${port}`));
