@@ -1,8 +1,6 @@
 // @module-tag nightly
 
-import { execFile } from 'node:child_process';
-import { rmSync, writeFileSync } from 'node:fs';
-import { promisify } from 'node:util';
+import { writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
@@ -14,7 +12,7 @@ import { outputOf, Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { headerOf } from '../replica/kit/ordinary-pair.ts';
 import { programs, REHEARSE, run, startPair, UNDO } from '../replication/rehearsal-kit.ts';
-import { AS_READER, between, holdConnection, WITH_READER } from './kit.ts';
+import { AS_READER, between, holdConnection, restore, WITH_READER } from './kit.ts';
 
 const DOWN = { endpoints: [`http://127.0.0.1:${await freePort()}`] };
 const AS_ROOT = ['--source-user=root:pw', '--dest-user=root:pw'];
@@ -24,21 +22,6 @@ function untilInUse(gateway: GatewayProcess, urls: readonly string[]): Promise<v
     const inUse = status.gateway.clusters.source.members.filter(member => member.in_use);
     return inUse.length === urls.length && inUse.every(({ url }) => urls.includes(url));
   });
-}
-
-async function restore(cluster: EtcdCluster, token: string): Promise<void> {
-  const member = cluster.members[0]!;
-  const { name, dataDir, advertisedPeerUrl: url } = member;
-  await run(cluster, `snapshot save ${dataDir}.db`);
-  await member.stop('SIGKILL');
-  rmSync(dataDir, { recursive: true });
-  const flags = `--data-dir=${dataDir} --name=${name} --initial-cluster=${name}=${url} --initial-advertise-peer-urls=${url} --initial-cluster-token=${token}`;
-  await promisify(execFile)(
-    programs.etcdutl!,
-    `snapshot restore ${dataDir}.db ${flags}`.split(' '),
-  );
-  member.start();
-  await cluster.ready();
 }
 
 test.each(['mirror', 'replica'])(

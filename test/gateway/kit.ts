@@ -1,7 +1,10 @@
-import { connect } from 'node:http2';
 import { once } from 'node:events';
+import { rmSync } from 'node:fs';
+import { connect } from 'node:http2';
 import { onTestFinished } from 'vitest';
+import type { EtcdCluster } from '../kit/cluster.ts';
 import type { GatewayProcess } from '../kit/gateway.ts';
+import { runCommand } from '../kit/run-command.ts';
 
 interface Endpoints {
   readonly endpoints: readonly string[];
@@ -31,4 +34,20 @@ export async function holdConnection({ address }: GatewayProcess): Promise<{ isC
   for (const event of ['error', 'close']) session.on(event, () => (state.isClosed = true));
   await once(session, 'remoteSettings');
   return state;
+}
+
+/** Restores a single member from a new backup. The token decides the cluster's ID. */
+export async function restore(cluster: EtcdCluster, token: string): Promise<void> {
+  const member = cluster.members[0]!;
+  const { name, dataDir, advertisedPeerUrl: url } = member;
+  await cluster.etcdctl(['snapshot', 'save', `${dataDir}.db`]);
+  await member.stop('SIGKILL');
+  rmSync(dataDir, { recursive: true });
+  const flags = `--data-dir=${dataDir} --name=${name} --initial-cluster=${name}=${url} --initial-advertise-peer-urls=${url} --initial-cluster-token=${token}`;
+  await runCommand(
+    `${cluster.programs.etcd}utl`,
+    `snapshot restore ${dataDir}.db ${flags}`.split(' '),
+  );
+  member.start();
+  await cluster.ready();
 }

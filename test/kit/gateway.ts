@@ -1,41 +1,89 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { pino } from 'pino';
+import { TlsSource } from '../../src/base/tls/tls.ts';
+import { askEndpoint } from '../../src/clusters/ask-endpoint.ts';
 import type { PairSide } from '../../src/clusters/primary/decide.ts';
 import type { GatewayStatus } from '../../src/gateway/status.ts';
 import type { EtcdCluster } from './cluster.ts';
-import { freePort } from './ports.ts';
+import type { Identity } from './etcd-pki.ts';
+import { LOOPBACK, type Machine, type Port } from './machine.ts';
 import { type Build, Program } from './program.ts';
 import { until } from './until.ts';
 
-/** A restartable `etcd-syncer gateway` on loopback. */
+/** A request that is disconnected at once may otherwise never settle. */
+const FETCH_MS = 10_000;
+
+/** Returns the ID, in hex, of the cluster that a new connection reaches. It needs no login or leader. */
+export async function clusterIdAt(endpoint: string, identity?: Identity): Promise<string> {
+  const tls = await TlsSource.open(identity ?? {}, pino({ enabled: false }));
+  const search = { requiresLeader: false, signal: new AbortController().signal };
+  const asking = askEndpoint(endpoint, { tls, side: 'source', ...search });
+  return (await asking.finally(() => tls.close())).clusterId.toString(16);
+}
+
+/** A restartable `etcd-syncer gateway`. */
 export class GatewayProcess implements AsyncDisposable {
   readonly dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-gateway-'));
-  /** host:port, for clients. */
+  /** host:port, for the test's clients. */
   readonly address: string;
   readonly httpUrl: string;
+  /** A change applies at the next restart. */
+  flags: readonly string[];
   program: Program;
-  readonly #args: readonly string[];
+  readonly #launch: (build?: Build) => Program;
+  #earlierOutput = '';
 
   static async start(flags: readonly string[], port?: number): Promise<GatewayProcess> {
-    return new GatewayProcess(flags, port ?? (await freePort()), await freePort());
+    return await GatewayProcess.startOn(
+      LOOPBACK,
+      flags,
+      port ? { own: port, local: port } : undefined,
+    );
   }
 
-  private constructor(flags: readonly string[], port: number, httpPort: number) {
-    this.address = `127.0.0.1:${port}`;
-    this.httpUrl = `http://127.0.0.1:${httpPort}`;
-    const ports = [`--listen-addr=${this.address}`, `--metrics-addr=${this.httpUrl}`];
-    this.#args = ['gateway', ...ports, `--data-dir=${this.dataDir}`, ...flags];
-    this.program = new Program(this.#args);
+  static async startOn(
+    machine: Machine,
+    flags: readonly string[],
+    port?: Port,
+  ): Promise<GatewayProcess> {
+    const clientPort = port ?? (await machine.openPort(23_790));
+    return new GatewayProcess(machine, flags, clientPort, await machine.openPort(9381));
   }
 
-  async restart(build: Build = {}): Promise<void> {
+  private constructor({ launcher }: Machine, flags: readonly string[], port: Port, http: Port) {
+    this.address = `127.0.0.1:${port.local}`;
+    this.httpUrl = `http://127.0.0.1:${http.local}`;
+    this.flags = flags;
+    const args = [
+      'gateway',
+      `--listen-addr=127.0.0.1:${port.own}`,
+      `--metrics-addr=http://127.0.0.1:${http.own}`,
+      `--data-dir=${this.dataDir}`,
+    ];
+    this.#launch = build => new Program([...args, ...this.flags], {}, { launcher, ...build });
+    this.program = this.#launch();
+  }
+
+  /** The log of all runs. */
+  get output(): string {
+    return this.#earlierOutput + this.program.stdout + this.program.stderr;
+  }
+
+  async restart(build?: Build): Promise<void> {
     await this.program.kill();
-    this.program = new Program(this.#args, {}, build);
+    this.#earlierOutput = this.output;
+    this.program = this.#launch(build);
+  }
+
+  eraseDisk(): void {
+    rmSync(this.dataDir, { recursive: true, force: true });
   }
 
   async get(path: string): Promise<string> {
-    return await (await fetch(this.httpUrl + path)).text();
+    const signal = AbortSignal.timeout(FETCH_MS);
+    return await (await fetch(this.httpUrl + path, { signal })).text();
   }
 
   async status(): Promise<GatewayStatus> {
@@ -45,7 +93,7 @@ export class GatewayProcess implements AsyncDisposable {
   async until(condition: (status: GatewayStatus) => boolean): Promise<void> {
     await until(async () => condition(await this.status()), `the gateway: ${condition}`).catch(
       error => {
-        throw new Error(`${error.message}\n${this.program.stdout}${this.program.stderr}`);
+        throw new Error(`${error.message}\n${this.output}`);
       },
     );
   }
@@ -68,6 +116,6 @@ export class GatewayProcess implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.program.kill();
-    rmSync(this.dataDir, { recursive: true });
+    this.eraseDisk();
   }
 }
