@@ -26,6 +26,8 @@ export interface Action {
   /** The stage in which the generator picks it (default: any), and the stage that it leads to. */
   readonly from?: Stage;
   readonly to?: Stage;
+  /** It can make the standby the primary, although it does not lead to `promoted`. */
+  readonly movesRecord?: true;
   /** It is skipped after a fault, or during another operation. */
   readonly needsHealthyPair?: true;
   appliesTo?(conditions: Conditions): boolean;

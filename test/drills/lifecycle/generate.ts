@@ -2,6 +2,7 @@ import { Dice } from '../../oracle/dice.ts';
 import { type Action, isReplica, type Stage } from './action.ts';
 import { DESTRUCTIVE_REHEARSAL } from './destructive-rehearsal.ts';
 import { FAULTS, WAIT } from './faults.ts';
+import { GATEWAY_FAULT } from './gateway.ts';
 import {
   CONDITIONS,
   type Conditions,
@@ -81,7 +82,18 @@ export function generateLife(
       addOperation(choose(operations.filter(row => !row.needsHealthyPair)), true);
     add(RECOVER);
   }
-  return { conditions, steps };
+  return { conditions, steps: conditions.gateway ? withGatewayFaults(steps, seed) : steps };
+}
+
+/** It has dice of its own, so that a seed has the same other steps with and without a gateway. */
+function withGatewayFaults(steps: readonly Step[], seed: number): Step[] {
+  const dice = new Dice(seed);
+  const { name, args = [] } = GATEWAY_FAULT;
+  return steps.flatMap((step, i) => {
+    const isInterrupting = steps[i - 1]?.phase !== undefined;
+    if (isInterrupting || !dice.chance(0.15)) return step;
+    return [{ name, args: args.map(values => dice.pick(values)) }, step];
+  });
 }
 
 function drawConditions(dice: Dice, fixed: Partial<Conditions>): Conditions {

@@ -54,11 +54,23 @@ const SETTINGS = {
   dryRuns: [true, false],
   /** Whether a test can fill the quota, and outwait a mirrored lease. */
   smallLimits: [true, false],
+  /** Whether a gateway runs. Its reads and logins keep a pair from ever being quite idle. */
+  gateway: [true, false],
 } as const;
 
-export const NEW_SETTINGS = { mix: 'all', dryRuns: true, smallLimits: true } as const;
+export const NEW_SETTINGS = {
+  mix: 'all',
+  dryRuns: true,
+  smallLimits: true,
+  gateway: true,
+} as const;
 /** For a replay that does not name them. */
-export const PLAIN_SETTINGS = { mix: 'all', dryRuns: false, smallLimits: false } as const;
+export const PLAIN_SETTINGS = {
+  mix: 'all',
+  dryRuns: false,
+  smallLimits: false,
+  gateway: false,
+} as const;
 
 const ALL_CONDITIONS = {
   ...SETTINGS,

@@ -1,6 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { DESTRUCTIVE_REHEARSAL } from './destructive-rehearsal.ts';
 import { FAULTS } from './faults.ts';
+import { GATEWAY_FAULT } from './gateway.ts';
+import { GatewayAudit } from './gateway-audit.ts';
 import { generateLife } from './generate.ts';
 import { Ledger } from './ledger.ts';
 import { parseLife, printLife } from './life.ts';
@@ -23,6 +25,13 @@ describe.each([
       expect(parseLife(printLife(life))).toEqual(generateLife(seed, 8, { network }));
   });
 
+  test('has the same other steps without a gateway', () => {
+    for (const [seed, { steps }] of lives.entries()) {
+      const others = steps.filter(({ name }) => name !== GATEWAY_FAULT.name);
+      expect(generateLife(seed, 8, { network, gateway: false }).steps).toEqual(others);
+    }
+  });
+
   test('has only actions that apply to its conditions', () => {
     for (const { conditions, steps } of lives)
       expect(steps.filter(step => actionOf(step).appliesTo?.(conditions) === false)).toEqual([]);
@@ -42,6 +51,7 @@ describe.each([
       ...SLEEPING_INSTANCES,
       ...faults,
       ...events,
+      GATEWAY_FAULT,
     ].flatMap(({ name, phases = [] }) => [undefined, ...phases].map(phase => `${name}@${phase}`));
     expect(all.filter(each => !reached.has(each))).toEqual([]);
   });
@@ -61,6 +71,19 @@ test.each(['a=2', 'cut:primary', 'cut:primary:up', 'switchover@saving'])(
     expect(() => parseLife(text).steps.map(actionOf)).toThrow(text);
   },
 );
+
+test("the gateway's audit allows a move only with a promotion and a higher epoch", () => {
+  const audit = new GatewayAudit();
+  const check = (site: 'a' | 'b', epoch: number, isRehearsing = false) =>
+    audit.check({ site, epoch, isRehearsing });
+  expect(check('a', 0)).toBeUndefined();
+  expect(check('b', 5)).toContain('has not been promoted');
+  audit.primary = undefined;
+  expect(check('b', 5, true)).toContain('rehearsal');
+  expect(check('b', 0)).toContain('after a at epoch 0');
+  expect(check('b', 5)).toBeUndefined();
+  expect(check('a', 4)).toContain('after b at epoch 5');
+});
 
 describe('the ledger', () => {
   function stored(key: string, revision: number, version = 1): StoredKey {

@@ -1,10 +1,12 @@
 import { placeMember } from '../../kit/cluster.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
+import { LOOPBACK } from '../../kit/machine.ts';
 import { freePortRange } from '../../kit/ports.ts';
 import type { SiteName } from '../../kit/sites/addresses.ts';
 import {
   DIRECTIONS,
   type Direction,
+  type GatewayHost,
   type InstanceHost,
   type MemberHost,
   type Network,
@@ -55,6 +57,10 @@ export class LoopbackNetwork implements Network {
       virtualPorts,
       haFlags: [],
     };
+  }
+
+  async addGatewayHost(): Promise<GatewayHost> {
+    return { machine: LOOPBACK };
   }
 
   async addOperatorHost(): Promise<OperatorHost> {

@@ -1,5 +1,6 @@
 import type { Placement } from '../../kit/cluster.ts';
 import type { Identity } from '../../kit/etcd-pki.ts';
+import type { Machine } from '../../kit/machine.ts';
 import type { SiteName } from '../../kit/sites/addresses.ts';
 import type { SyncerOptions } from '../../kit/syncer.ts';
 
@@ -44,10 +45,17 @@ export interface OperatorHost {
   readonly identity?: Identity | undefined;
 }
 
+/** It is at b, and shares etcd-syncer's cuts. */
+export interface GatewayHost {
+  readonly machine: Machine;
+  readonly identity?: Identity | undefined;
+}
+
 /** The hosts of a life, and the links between etcd-syncer, which runs at b, and each site. */
 export interface Network extends AsyncDisposable {
   addMemberHost(site: SiteName): Promise<MemberHost>;
   addInstanceHost(): Promise<InstanceHost>;
+  addGatewayHost(): Promise<GatewayHost>;
   addOperatorHost(site: SiteName): Promise<OperatorHost>;
   /** Whether etcd-syncer and both sites can reach each other, on at least one path. */
   readonly isConnected: boolean;

@@ -16,6 +16,7 @@ export const OPERATIONS: readonly Action[] = [
     weight: 10,
     phases: ['adopting', 'fencing', 'fencing', 'claiming', 'promoting'],
     responses: ['abort', 'failover', 'release'],
+    movesRecord: true,
     from: 'replicating',
     appliesTo: isReplica,
     isPossible: world => !world.isPromoted && hasInstance(world),

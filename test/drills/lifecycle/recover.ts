@@ -21,6 +21,7 @@ export const RECOVER: Action = {
     await finishTrial(world);
     if (world.episode.hasShrunkStandby && world.episode.hasFaults) world.mayHaveSpares = true;
     await checkRecovered(world);
+    await world.gateway?.checkRecovered();
     world.log(
       `  the primary is ${world.primary.name}${world.isPromoted ? ', without a standby' : ''}`,
     );

@@ -46,6 +46,7 @@ export const REHEARSE: Action = {
 const MISTAKEN_PROMOTION: Action = {
   name: 'mistaken-promotion',
   weight: 4,
+  movesRecord: true,
   endings: ['undo', 'undo', 'recover'],
   from: 'replicating',
   needsHealthyPair: true,

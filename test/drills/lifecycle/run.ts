@@ -7,6 +7,7 @@ import { checkRecovered, checkStep } from './checks.ts';
 import { DESTRUCTIVE_REHEARSAL } from './destructive-rehearsal.ts';
 import { checkFailoverAnswer } from './failover-answer.ts';
 import { FAULTS, WAIT } from './faults.ts';
+import { GATEWAY_FAULT, Gateway } from './gateway.ts';
 import { type Conditions, type Life, printLife, printStep, type Step } from './life.ts';
 import { LoopbackNetwork } from './loopback-network.ts';
 import { MIRROR_EVENTS } from './mirror-events.ts';
@@ -29,6 +30,7 @@ const ACTIONS: readonly Action[] = [
   ...SLEEPING_INSTANCES,
   ...ALL_FAULTS,
   ...MIRROR_EVENTS,
+  GATEWAY_FAULT,
   WAIT,
   RECOVER,
 ];
@@ -54,8 +56,10 @@ export async function runLife(
   try {
     await install(world);
     if (!world.isReplica) await addTenants(world);
+    if (conditions.gateway) world.gateway = await Gateway.start(world);
     startInstances(world);
     await checkRecovered(world);
+    await world.gateway?.checkRecovered();
     world.clients.start();
     for (const { step, action } of planned) {
       throwIfCrashed();
@@ -64,7 +68,9 @@ export async function runLife(
       world.log(printStep(step));
       taken.push(step);
       if (ALL_FAULTS.includes(action)) world.episode.hasFaults = true;
+      await world.gateway?.beforeStep(action);
       await action.run(world, step);
+      if (action === GATEWAY_FAULT) continue;
       // A phase can end within milliseconds, so nothing may delay the step that interrupts it.
       // The checks follow that step.
       if (step.phase !== undefined && (world.isMidOperation || world.episode.isAdopting)) continue;
@@ -72,6 +78,7 @@ export async function runLife(
       if (step.phase === undefined && action !== RECOVER) await checkStep(world);
       await checkFailoverAnswer(world);
     }
+    throwIfCrashed();
     return { steps: taken, writes: ledger.acknowledged };
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);

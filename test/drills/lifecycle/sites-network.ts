@@ -9,6 +9,7 @@ import type { Conditions } from './life.ts';
 import {
   DIRECTIONS,
   type Direction,
+  type GatewayHost,
   type InstanceHost,
   type MemberHost,
   type Network,
@@ -90,6 +91,12 @@ export class SitesNetwork implements Network {
       haFlags: [`--instance-url=http://${host.on('line')}:${PORTS.http}`],
       identity,
     };
+  }
+
+  async addGatewayHost(): Promise<GatewayHost> {
+    const { host, identity } = await this.#addHost('b', ['a', 'b']);
+    this.#instances.push(host);
+    return { machine: host, identity };
   }
 
   async addOperatorHost(site: SiteName): Promise<OperatorHost> {

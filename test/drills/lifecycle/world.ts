@@ -9,6 +9,7 @@ import { HTTP_TOKEN } from '../../kit/replica-pair.ts';
 import { until } from '../../kit/until.ts';
 import { Clients } from './clients.ts';
 import type { Damage } from './damage.ts';
+import type { Gateway } from './gateway.ts';
 import type { Instance } from './instance.ts';
 import type { Conditions } from './life.ts';
 import type { Network, VirtualPort } from './network.ts';
@@ -76,6 +77,7 @@ interface Episode {
 export class World implements AsyncDisposable {
   readonly conditions: Conditions;
   readonly log: (line: string) => void;
+  readonly programs: EtcdBinaries;
   readonly network: Network;
   readonly sites: readonly [Site, Site];
   readonly instances: Instance[] = [];
@@ -83,6 +85,7 @@ export class World implements AsyncDisposable {
   /** Empty in replica mode. */
   readonly tenants: Tenant[] = [];
   secondPair: SecondPair | undefined;
+  gateway: Gateway | undefined;
   primary: Site;
   /** True from a promotion until a failback. Meanwhile, `standby` is the old primary. */
   isPromoted = false;
@@ -103,6 +106,7 @@ export class World implements AsyncDisposable {
   ) {
     this.conditions = conditions;
     this.network = network;
+    this.programs = programs;
     this.log = log;
     this.#timeoutMs = timeoutMs;
     const roots = KEY_ROOTS[conditions.scope];
@@ -270,6 +274,8 @@ export class World implements AsyncDisposable {
   async saveLogs(folder: string): Promise<void> {
     for (const name of readdirSync(this.#dir).filter(each => each.endsWith('.log')))
       cpSync(join(this.#dir, name), join(folder, name));
+    if (this.gateway !== undefined)
+      writeFileSync(join(folder, 'gateway.log'), this.gateway.process.output, { mode: 0o600 });
     for (const instance of this.instances.concat(this.secondPair?.instance ?? [])) {
       const status = JSON.stringify((await instance.status()) ?? null, undefined, 2);
       writeFileSync(join(folder, `${instance.name}.log`), instance.syncer.output, { mode: 0o600 });
@@ -278,6 +284,7 @@ export class World implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.gateway?.[Symbol.asyncDispose]();
     await this.clients.stop();
     await this.clients.stopTrial();
     await this.secondPair?.instance[Symbol.asyncDispose]();
