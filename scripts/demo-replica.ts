@@ -1,6 +1,6 @@
 // Demonstrates replica mode, in which the standby has the source's revisions. Adopts an ordinary
 // cluster, and kills the source's leader, etcd-syncer and each standby member in turn. Then switches
-// over and back, with clients writing to both clusters, and undoes a delete.
+// over and back, with clients writing to both clusters, undoes a delete, and fails over.
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { EtcdCluster } from '../test/kit/cluster.ts';
@@ -10,6 +10,7 @@ import { Program } from '../test/kit/program.ts';
 import { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 import { Writers } from '../test/kit/writers.ts';
+import { demoFailover, FAILOVER_OPTIONS } from './demo-failover.ts';
 import { demoUndo, KEEP_HISTORY } from './demo-undo.ts';
 
 type Print = (text: string) => void;
@@ -47,6 +48,7 @@ export async function demoReplica(programs: EtcdBinaries, print: Print): Promise
 
   const options = [
     KEEP_HISTORY,
+    ...FAILOVER_OPTIONS,
     `--source-endpoints=${source.endpoints}`,
     `--dest-endpoints=${standby.endpoints}`,
   ];
@@ -62,7 +64,12 @@ export async function demoReplica(programs: EtcdBinaries, print: Print): Promise
   print(`status page: http://${syncer.httpAddress}/`);
   await printHashes(source, standby, print);
 
-  const load = new Load({ endpoints: source.endpoints, seed: 42, pauseMs: 5 });
+  const load = new Load({
+    endpoints: source.endpoints,
+    seed: 42,
+    updateFolder: 'config',
+    pauseMs: 5,
+  });
   print('starting load on the source: leases, transactions, deletes by prefix');
   await sleep(2_000);
   const leader = await source.leader();
@@ -102,7 +109,9 @@ export async function demoReplica(programs: EtcdBinaries, print: Print): Promise
   const written = clients.flatMap(({ acknowledged }) => acknowledged).length;
   const pause = Math.max(...clients.map(({ longestPauseMs }) => longestPauseMs)) / 1_000;
   print(`${written} writes acknowledged, ${lost.length} lost, longest wait ${pause.toFixed(2)} s`);
-  await demoUndo({ source, destination: standby, syncer }, print);
+  const sites = { source, destination: standby, syncer };
+  await demoUndo(sites, print);
+  await demoFailover(sites, print);
   return lost.length === 0 ? 0 : 1;
 }
 

@@ -1,4 +1,4 @@
-// The last step of both demos: keys are deleted by mistake, and `undo` brings them back.
+// A step of both demos: keys are deleted by mistake, and `undo` brings them back.
 import type { EtcdCluster } from '../test/kit/cluster.ts';
 import { outputOf } from '../test/kit/program.ts';
 import type { Syncer } from '../test/kit/syncer.ts';
@@ -9,7 +9,7 @@ export const KEEP_HISTORY = '--history-retention=24h';
 const PREFIX = '/shop/';
 const KEYS = { currency: 'EUR', database: 'db1:5432', theme: 'dark' };
 
-interface Sites {
+export interface Sites {
   readonly source: EtcdCluster;
   readonly destination: EtcdCluster;
   /** Must run with KEEP_HISTORY. */
@@ -27,11 +27,7 @@ export async function demoUndo(
     for (const cluster of [source, destination])
       await until(async () => (await read(cluster)) === keys, `the expected keys in ${PREFIX}`);
   };
-  const show = async (...args: string[]): Promise<void> => {
-    print(`etcd-syncer ${args.join(' ')}`);
-    const output = await outputOf([...args, `--data-dir=${syncer.dataDir}`]);
-    for (const line of output.split('\n').filter(Boolean)) print(`        ${line}`);
-  };
+  const show = (...args: string[]): Promise<void> => showCommand(syncer, args, print);
 
   for (const [name, value] of Object.entries(KEYS))
     await source.etcdctl(['put', PREFIX + name, value]);
@@ -52,6 +48,17 @@ export async function demoUndo(
   await show('undo', `--revisions=${revision}`, '--apply', `--endpoints=${source.endpoints[0]}`);
   await untilBothHave(before);
   print('undone: both clusters have the keys again');
+}
+
+/** Runs a command, and prints it with its output. */
+export async function showCommand(
+  { dataDir }: Syncer,
+  args: readonly string[],
+  print: (text: string) => void,
+): Promise<void> {
+  print(`etcd-syncer ${args.join(' ')}`);
+  const output = await outputOf([...args, `--data-dir=${dataDir}`]);
+  for (const line of output.split('\n').filter(Boolean)) print(`        ${line}`);
 }
 
 async function untilRecorded(syncer: Syncer): Promise<void> {

@@ -1,16 +1,19 @@
 // Replicates a mixed load between two real clusters, injects three failures, and compares the
-// clusters with an independent client. Then undoes a delete. Exits with 0 only if the clusters are
-// equal and the keys are back. With --keep, everything keeps running until Ctrl-C. With
-// --mode=replica, runs demo-replica.ts instead.
+// clusters with an independent client. Then undoes a delete, and fails over under a running client.
+// Exits with 0 only if the clusters are equal, the keys are back and the client has survived. With
+// --keep, replication continues until Ctrl-C instead of the failover. With --mode=replica, runs
+// demo-replica.ts instead.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { anyBinaries, HOW_TO_PROVIDE_ETCD } from '../test/kit/binaries.ts';
 import type { EtcdBinaries } from '../test/kit/binaries-types.ts';
 import { readContents } from '../test/kit/compare.ts';
 import { Load } from '../test/kit/load.ts';
 import { Pair } from '../test/kit/pair.ts';
+import { demoFailover, FAILOVER_OPTIONS } from './demo-failover.ts';
 import { demoReplica } from './demo-replica.ts';
 import { demoUndo, KEEP_HISTORY } from './demo-undo.ts';
 
+const OPTIONS = [KEEP_HISTORY, ...FAILOVER_OPTIONS];
 const started = Date.now();
 
 function print(text: string): void {
@@ -30,17 +33,17 @@ async function demoMirror(release: EtcdBinaries): Promise<number> {
     source: release,
     destination: release,
     sourceSize: 3,
-    syncerArgs: [KEEP_HISTORY],
+    syncerArgs: OPTIONS,
   });
   print(
     `added the learner: etcdctl member add etcd-syncer --learner --peer-urls=${pair.syncer.peerUrl}`,
   );
   pair.syncer.start();
   await pair.syncer.caughtUp();
-  print(`etcd-syncer run ${KEEP_HISTORY}: caught up`);
+  print(`etcd-syncer run ${OPTIONS.join(' ')}: caught up`);
   print(`status page: http://${pair.syncer.httpAddress}/`);
 
-  const load = new Load({ endpoints: pair.source.endpoints, seed: 42 });
+  const load = new Load({ endpoints: pair.source.endpoints, seed: 42, updateFolder: 'config' });
   print(
     'load: registrations with leases, updates on mod revisions, deletes by prefix, transactions',
   );
@@ -90,6 +93,7 @@ async function demoMirror(release: EtcdBinaries): Promise<number> {
   );
   await demoUndo(pair, print);
   if (process.argv.includes('--keep')) await keepRunning(pair, release.etcdctl);
+  else await demoFailover(pair, print);
   return 0;
 }
 
@@ -99,6 +103,7 @@ async function keepRunning(pair: Pair, etcdctl: string): Promise<void> {
   await using _ = new Load({
     endpoints: pair.source.endpoints,
     seed: 43,
+    updateFolder: 'config',
     workers: 1,
     pauseMs: 200,
   });

@@ -38,6 +38,8 @@ export interface LoadOptions {
   readonly valueBytes?: number;
   /** Matches the errors that the test itself causes, which do not count as failures. */
   readonly expectedErrors?: RegExp;
+  /** The folder of the updated keys. The default, `registry`, makes the data count as Kubernetes'. */
+  readonly updateFolder?: string;
 }
 
 /**
@@ -71,6 +73,7 @@ export class Load implements AsyncDisposable {
   readonly #random: () => number;
   readonly #valueBytes: number;
   readonly #pauseMs: number;
+  readonly #updateFolder: string;
   readonly #expectedErrors: RegExp | undefined;
   /** The IDs of live leases, in etcd3's format. */
   readonly #leases: string[] = [];
@@ -86,6 +89,7 @@ export class Load implements AsyncDisposable {
     const { endpoints, seed, workers = 4, valueBytes = 0, pauseMs = 0, auth } = options;
     const { credentials, deadlineMs = 2_000 } = options;
     this.#expectedErrors = options.expectedErrors;
+    this.#updateFolder = options.updateFolder ?? 'registry';
     this.#client = new Etcd3({
       hosts: [...endpoints],
       ...(auth === undefined ? {} : { auth }),
@@ -147,7 +151,7 @@ export class Load implements AsyncDisposable {
   }
 
   async #kubernetesUpdate(): Promise<LoadKind> {
-    const key = this.#key('registry');
+    const key = this.#key(this.#updateFolder);
     const revision = (await this.#client.get(key).exec()).kvs[0]?.mod_revision ?? '0';
     await this.#client
       .if(key, 'Mod', '==', Number(revision))
