@@ -35,7 +35,7 @@ async function startSites(configuration: 'raft' | 'replica') {
       id => (id === idOfB ? 'b' : 'a'),
       () => 'none',
     );
-  const logged = new Map<GatewayProcess, number>();
+  const lastStage = new Map<GatewayProcess, { logged: number; side: string | undefined }>();
 
   /** The log shows a detour that is too short for a client to find. */
   async function expectRoute(gateway: GatewayProcess, expected: Reached, stage: string) {
@@ -43,8 +43,11 @@ async function startSites(configuration: 'raft' | 'replica') {
     await until(async () => (await reach(gateway)) === expected, `${expected}: ${stage}`);
     for (const endMs = Date.now() + STEADY_MS; Date.now() < endMs; await sleep(500))
       expect(await reach(gateway), stage).toBeOneOf([expected, 'none']);
-    const served = gateway.output.slice(logged.get(gateway)).match(/(?<="to":")\w+/g) ?? [];
-    logged.set(gateway, gateway.output.length);
+    const last = lastStage.get(gateway);
+    const served = gateway.output.slice(last?.logged).match(/(?<="to":")\w+/g) ?? [];
+    lastStage.set(gateway, { logged: gateway.output.length, side: SIDES[expected] });
+    // Until an operation takes effect, the gateway may lose the previous primary and find it again.
+    while (expected !== 'none' && served.length > 0 && served[0] === last?.side) served.shift();
     for (const side of served) expect(side, stage).toBe(SIDES[expected]);
   }
 
