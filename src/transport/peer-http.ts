@@ -6,7 +6,7 @@ import {
 } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { pipeline } from 'node:stream/promises';
-import { type ConnectionOptions, createSecureContext } from 'node:tls';
+import type { ConnectionOptions } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import { lookup } from '../base/net/lookup.ts';
@@ -39,7 +39,6 @@ export class PeerHttp {
   readonly #tls: TlsSource;
   #http = new HttpAgent({ keepAlive: true, timeout: IDLE_MS });
   #https: HttpsAgent | undefined;
-  #tlsOptions: ConnectionOptions | undefined;
 
   /** @param configuredUrls returns the cluster's peer URLs from the options, best first */
   constructor(tls: TlsSource, configuredUrls: () => readonly string[] = () => []) {
@@ -48,7 +47,6 @@ export class PeerHttp {
     tls.onChange(() => {
       this.#https?.destroy();
       this.#https = undefined;
-      this.#tlsOptions = undefined;
     });
   }
 
@@ -220,14 +218,9 @@ export class PeerHttp {
     return httpRequest(url, pooled ? { ...options, agent: this.#http } : dedicated);
   }
 
-  /** Without a shared context, Node.js parses the certificates and the key for each connection. */
   #currentTlsOptions(): ConnectionOptions {
-    const { material } = this.#tls;
-    this.#tlsOptions ??= {
-      secureContext: createSecureContext(material),
-      checkServerIdentity: material.checkServerIdentity,
-    };
-    return this.#tlsOptions;
+    const { material, secureContext } = this.#tls;
+    return { secureContext, checkServerIdentity: material.checkServerIdentity };
   }
 }
 

@@ -75,7 +75,10 @@ function send(url: string, options: CallOptions): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request =
       target.protocol === 'https:'
-        ? secureRequest(target, { ...common, ...tls?.material })
+        ? secureRequest(target, {
+            ...common,
+            ...(tls && { ...tls.material, secureContext: tls.secureContext }),
+          })
         : plainRequest(target, { ...common, socketPath });
     request.setTimeout(timeoutMs, () =>
       request.destroy(new Error(`no response within ${timeoutMs / 1_000} s`)),

@@ -84,7 +84,7 @@ export class ClientPorts implements Disposable {
     const { http, peerTls } = this.#options;
     const { destEndpoints, reversedEndpoints = [], sourceEndpoints } = this.#context.config;
     this.#clientTls ??= this.#openClientTls();
-    const identities = [...(await this.#clientTls), peerTls];
+    const identities = distinct([...(await this.#clientTls), peerTls]);
     // A member publishes its client URLs only after it has joined, so they are not cached.
     const { members } = await fetchMembers(http, await http.urlOf(member));
     const advertised = members.find(({ id }) => id === member.id)?.clientUrls ?? [];
@@ -177,6 +177,12 @@ async function usablePorts(
     orAborted(probes.get(url) ?? probe(url), deadline).catch(() => []),
   );
   return (await Promise.all(results)).flat();
+}
+
+/** One certificate often serves several ports, and each probe costs a handshake. */
+function distinct(identities: readonly TlsSource[]): TlsSource[] {
+  const contents = identities.map(({ material }) => `${material.ca}\n${material.cert}`);
+  return identities.filter((_, i) => contents.indexOf(contents[i] ?? '') === i);
 }
 
 function isSecure(url: string): boolean {

@@ -22,12 +22,18 @@ export function clientUrlsOf(
   const { clientUrls = [], peerUrls = [] } = members.find(member => member.id === id) ?? {};
   const isShared = (url: string): boolean =>
     members.some(member => member.id !== id && member.clientUrls.includes(url));
-  const isAtPeerHost = (url: string): boolean =>
-    hostsOf([url]).some(host => hostsOf(peerUrls).includes(host));
+  const near = endpoints.filter(url => isAtHostOf(peerUrls, url));
+  // A member that is merely slow must not cause probes of all the others.
+  const isOfAnother = (url: string): boolean =>
+    near.length > 0 && members.some(member => isAtHostOf(member.peerUrls, url));
   const fallbacks = [
-    ...endpoints.filter(isAtPeerHost),
-    ...endpoints,
+    ...near,
+    ...endpoints.filter(url => !isOfAnother(url)),
     ...clientUrls.filter(isShared),
   ];
-  return { own: clientUrls.filter(url => !isShared(url)), fallbacks: [...new Set(fallbacks)] };
+  return { own: clientUrls.filter(url => !isShared(url)), fallbacks };
+}
+
+function isAtHostOf(peerUrls: readonly string[], url: string): boolean {
+  return hostsOf([url]).some(host => hostsOf(peerUrls).includes(host));
 }
