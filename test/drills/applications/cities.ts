@@ -80,6 +80,9 @@ export class Cities {
           flags: [
             '--bcrypt-cost=4',
             '--unsafe-no-fsync',
+            // Once its watch stream's token has expired, each further provider of a go-zero process
+            // takes a new lease every second.
+            '--auth-token-ttl=3600',
             ...(conditions.advertisesGateway ? [advertised] : []),
           ],
           tls: memberTls({ server: pki.server, peer: pki.server }),

@@ -1,7 +1,8 @@
 import type { Drill, Findings } from '../findings.ts';
 import { type Control, runControl } from './control.ts';
 import type { Deployed, Recovery } from './fleet.ts';
-import { GROUPS } from './groups.ts';
+import { GROUPS, type Group } from './groups.ts';
+import { sharesProxyToken } from './grpc-proxy.ts';
 import { type PairResult, runPair } from './pair.ts';
 import { missingTools, Programs } from './programs.ts';
 import type { Setting } from './run.ts';
@@ -41,7 +42,7 @@ async function runGroup(shared: Omit<Setting, 'log'>, findings: Findings): Promi
       } finally {
         await controlPart;
         report(findings, name, result);
-        if (acceptsMode) compareWithControl(findings, name, result, control);
+        if (acceptsMode) compareWithControl(findings, name, shared.group, result, control);
       }
     });
   await Promise.all([
@@ -74,16 +75,19 @@ function report(findings: Findings, run: string, result: PairResult): void {
     findings.none(`${run}: keys put at the old primary`, result.putAtOldPrimary);
 }
 
-/** Without a control run, nothing is excused. */
+/** Only the failover has an outage, so the control excuses nothing in the other stages. */
 function compareWithControl(
   findings: Findings,
   run: string,
+  { hasAuth }: Group,
   { stages }: PairResult,
   control: Control | undefined,
 ): void {
   for (const { name, recovery, dropped } of stages) {
     const baseline = name === 'failover' ? control : undefined;
-    const excused = namesOf(restartsIn(baseline?.recovery ?? new Map()));
+    const tokensBreak = hasAuth && (name === 'failover' || name === 'way back');
+    const unavoidable = tokensBreak ? [...recovery.keys()].filter(sharesProxyToken) : [];
+    const excused = namesOf([...restartsIn(baseline?.recovery ?? new Map()), ...unavoidable]);
     findings.none(
       `${run}: ${name}: restarts that one cluster does not need`,
       namesOf(restartsIn(recovery)).filter(client => !excused.includes(client)),

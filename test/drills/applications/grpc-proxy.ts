@@ -10,6 +10,20 @@ export function routeThrough(upstream: Route): Route {
   return upstream === 'nearby' ? 'nearby proxy' : 'proxy';
 }
 
+/**
+ * True for the proxy in front of the gateway, and its clients. It resumes a watch with the token
+ * that opened it (etcd's grpcproxy/watch_broadcast.go), which another cluster rejects.
+ */
+export function sharesProxyToken({
+  application,
+  route,
+}: {
+  application: Application;
+  route: Route;
+}): boolean {
+  return route === 'proxy' || (application === grpcProxy && route === 'gateway');
+}
+
 /** A proxy in front of the gateway must pass on a write, and a nearby one a read. */
 export const grpcProxy: Application = {
   name: 'grpc-proxy',
@@ -23,6 +37,7 @@ export const grpcProxy: Application = {
       host.run([
         programs.etcd.etcdctl,
         `--endpoints=https://${address}`,
+        '--dial-timeout=10s',
         ...clientFlags('', identityIn(cities.pki.application)),
         ...(cities.conditions.hasAuth ? [`--user=${LOGIN}`] : []),
         ...request,
