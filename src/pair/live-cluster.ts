@@ -166,10 +166,12 @@ function storedSourceId({ dataDir }: Config): Promise<bigint | undefined> {
 function swapSides(config: Config): Config {
   if (config.mode === 'mirror') return reverseConfig(config);
   const { ca, cert, key } = clientFilesOf('dest', config);
-  const login = maySendSourceLogin(config) ? config : reverseConfig(config);
+  const { reversedEndpoints, ...login } = maySendSourceLogin(config)
+    ? config
+    : reverseConfig(config);
   return {
     ...login,
-    sourceEndpoints: [...(config.reversedEndpoints ?? config.destEndpoints)],
+    sourceEndpoints: [...(reversedEndpoints ?? config.destEndpoints)],
     sourceCacert: ca,
     sourceCert: cert,
     sourceKey: key,

@@ -62,7 +62,7 @@ export function directedConfig(
   const directed = { ...withRoles(config, record) };
   const follow = <Part extends Partial<Config>>(read: () => Part): void => {
     for (const key of Object.keys(read()) as (keyof Part)[])
-      Object.defineProperty(directed, key, { get: () => read()[key] });
+      Object.defineProperty(directed, key, { enumerable: true, get: () => read()[key] });
   };
   follow(() => addressesOf(config, record, known()));
   if (config.derivesVirtualUrls) follow(() => virtualUrlsOf(config, record, known()));

@@ -20,9 +20,7 @@ export async function towardsReplicaStandby({ config, logger }: Context): Promis
     logger.warn(
       'the roles are reversed: the cluster that is configured as the source is the standby',
     );
-    const directed = await withStoredDirection(config);
-    // A spread leaves this getter out.
-    return { ...directed, reversedEndpoints: directed.reversedEndpoints ?? [], dataDir };
+    return { ...(await withStoredDirection(config)), dataDir };
   } catch (error) {
     // This promotion is the way out when the data directory is damaged.
     logger.warn({ reason: errorText(error) }, 'assuming that the roles are as configured');

@@ -111,6 +111,12 @@ test('the way back has a virtual member for each listener, and every peer URL of
   expect(moved.switchoverAdvertisePeerUrls).toEqual(at('moved'));
 });
 
+test('a copy of a reversed configuration is still reversed', () => {
+  const config = loadConfig({ mode: 'replica', sourceEndpoints: 'http://a:2379' }, {});
+  const copy = { ...directedConfig(config, switched(1, 2), () => ({})) };
+  expect(copy.reversedEndpoints).toEqual(config.sourceEndpoints);
+});
+
 describe("another instance's", () => {
   const own = {
     record: { count: 0 },
