@@ -38,7 +38,7 @@ export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string
     "  3. Overwrite it with the promoted cluster's data, and keep it as that cluster's standby.",
     '',
     'Stop the clients that still use the old source: their revisions, leases and locks become invalid.',
-    'After a failover with --skip-compaction, readers may stay: the keys that changed at the old source are rewritten for them at the promoted cluster, with its values.',
+    'After a failover with --skip-compaction, this also writes to the promoted cluster: keys that changed only at the old source get a new revision there, with the same value and lease. The report says if that lets readers stay.',
     'Unless etcd-syncer runs with --forward-writes=false, it will forward writes from the old source, whose CAs and peer ports then grant root at the promoted cluster.',
     ...verdictLines(plan),
   ]);
@@ -62,7 +62,7 @@ export function endText(
           'Warning: watches that were open at the old source are not cancelled, and may miss events without an error.',
         ]),
     saved.watches_continue
-      ? `Watches at cluster ${from} continue, but may keep a key that only it had. Restart the clients that wrote there: their leases and locks may be invalid.`
+      ? `Watches at cluster ${from} continue, but may keep a key that only it had. Restart the clients that wrote there: their leases and locks may be invalid. Also restart those that watch a leader key.`
       : `Restart every client that stayed at cluster ${from}: its cached revisions, leases and locks may be invalid.`,
     ...initialClusterAdvice(from, plan?.old_source.initial_cluster),
     'To move the primary back, run `etcd-syncer switchover`.',

@@ -43,6 +43,11 @@ export function isLockKey(key: ByteString, lease: bigint): boolean {
   return key.endsWith(`/${lease.toString(16)}`);
 }
 
+/** Judges by the name alone. See `LeaseUses.leaders`. */
+export function isLeaderKey(key: LeasedKey): boolean {
+  return useOf(key).list === 'leaders';
+}
+
 /** True if the name alone does not say what the key is for. */
 export function needsValue({ key, lease }: LeasedKey): boolean {
   return isLockKey(key, lease) || MEMBER_KEY.test(key);

@@ -5,6 +5,7 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
+import { type DatabaseSize, DatabaseSizes } from '../../download/database-sizes.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { saveOldSource } from '../../old-source/save.ts';
 import type { SavedData } from '../../server/status/fields/switchover-status.ts';
@@ -56,6 +57,15 @@ export async function saveFencedSource(context: Context, options: SaveOptions): 
   const problem = await nextLearnerProblem(context, { cluster, leader: state.leader, signal });
   if (problem !== undefined) throw new SyncerError('FAILBACK_FAILED', problem);
   await orAborted(deletePromotionKey(promoted, context.config), signal);
-  const correcting = correctWatchers(promoted, context.config.checkpointPrefix, saved, signal);
+  const readSizes = () => sizesOf(context, cluster);
+  const correcting = correctWatchers(context, { promoted, saved, readSizes, signal });
   return (await orAborted(correcting, signal)) ? { ...saved, watches_continue: true } : saved;
+}
+
+async function sizesOf(
+  context: Context,
+  { real }: PlannedCluster,
+): Promise<readonly DatabaseSize[]> {
+  const sizes = await DatabaseSizes.open(context);
+  return await sizes.read(real).finally(() => sizes.close());
 }
