@@ -9,24 +9,32 @@ import { keysUnder } from '../etcd/client/prefix.ts';
 export const KUBERNETES_PREFIX = '/registry/' as ByteString;
 /** Every API server creates it, and refuses to delete it. */
 export const DEFAULT_NAMESPACE_KEY = `${KUBERNETES_PREFIX}namespaces/default` as ByteString;
-/** Begins each object that an API server stores, whatever its --etcd-prefix. */
-const KUBERNETES_MAGIC = 'k8s\0';
+/** kube-apiserver's compactor keeps this key, outside its prefix. */
+export const COMPACTOR_KEY = 'compact_rev_key' as ByteString;
+/** Each of these exists only in Kubernetes' data. */
+export const KUBERNETES_KEYS = [COMPACTOR_KEY, DEFAULT_NAMESPACE_KEY];
+/** They begin built-in and encrypted objects, whatever the API server's --etcd-prefix. */
+const MAGICS = ['k8s\0', 'k8s:enc:'];
+/** Custom resources and their definitions are JSON or self-described CBOR, which others use too. */
+const CUSTOM_RESOURCE = /^\{.*"apiVersion":"|^\xd9\xd9\xf7/;
+const HEAD_BYTES = 256;
 
-export function isKubernetesObject(value: Uint8Array): boolean {
-  return Buffer.from(value.subarray(0, KUBERNETES_MAGIC.length)).toString() === KUBERNETES_MAGIC;
+/** The prefix alone proves nothing, because service registries use it too. */
+export function isKubernetesObject(key: ByteString, value: Uint8Array): boolean {
+  const head = toByteString(value.subarray(0, HEAD_BYTES));
+  if (MAGICS.some(magic => head.startsWith(magic))) return true;
+  return key.startsWith(KUBERNETES_PREFIX) && CUSTOM_RESOURCE.test(head);
 }
 
-/** Reads the destination's default namespace, or else its first key under each prefix, which takes longer. */
+/** Reads the destination's `KUBERNETES_KEYS`, or else its first key under each prefix, which takes longer. */
 export async function hasKubernetesKeys(
   client: EtcdClient,
   filter: KeyFilter,
   { serializable = false } = {},
 ): Promise<boolean> {
-  const namespace = filter.map(DEFAULT_NAMESPACE_KEY);
-  if (namespace !== undefined) {
-    const found = await unlessDenied(
-      client.range({ key: fromByteString(namespace), serializable }),
-    );
+  const known = filter.isExcluded(KUBERNETES_PREFIX) ? [] : KUBERNETES_KEYS;
+  for (const key of known.flatMap(each => filter.map(each) ?? [])) {
+    const found = await unlessDenied(client.range({ key: fromByteString(key), serializable }));
     if (found?.kvs.length) return true;
   }
   const registry = filter.map(KUBERNETES_PREFIX);
@@ -34,8 +42,7 @@ export async function hasKubernetesKeys(
     const first = await unlessDenied(client.firstInRange({ ...keysUnder(prefix), serializable }));
     if (first === undefined) continue;
     const key = filter.unmap(toByteString(first.key ?? EMPTY_BYTES));
-    if (key.startsWith(KUBERNETES_PREFIX) || isKubernetesObject(first.value ?? EMPTY_BYTES))
-      return true;
+    if (isKubernetesObject(key, first.value ?? EMPTY_BYTES)) return true;
   }
   return false;
 }

@@ -30,6 +30,11 @@ export function keyFilterOf(config: FilterConfig): KeyFilter {
   });
 }
 
+/** Selects the same keys without renaming them, for reading at the source. */
+export function sourceFilterOf(config: FilterConfig): KeyFilter {
+  return keyFilterOf({ ...config, destPrefix: undefined, noDestPrefix: false });
+}
+
 function requirePaths(flag: string, prefixes: readonly string[]): void {
   for (const prefix of prefixes) {
     const path = `/${prefix}`.replaceAll(/\/+/g, '/');

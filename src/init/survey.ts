@@ -5,9 +5,9 @@ import { FROM_KEY } from '../base/model/ranges.ts';
 import { surveyClients } from '../clusters/clients/survey.ts';
 import { readTokenKind } from '../clusters/clients/tokens.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
-import { KUBERNETES_PREFIX } from '../clusters/kubernetes.ts';
+import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../clusters/kubernetes.ts';
 import type { Context } from '../config/context.ts';
-import { keyFilterOf } from '../config/key-filter.ts';
+import { keyFilterOf, sourceFilterOf } from '../config/key-filter.ts';
 import type { Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
@@ -30,7 +30,7 @@ import { missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 export async function surveySource(context: Context): Promise<Source> {
   const cluster = await withClient('source', context, async client => {
-    const found = await surveyCluster(client);
+    const found = await surveyCluster(client, context.config);
     return found.isStandby ? found : { ...found, usage: await readUsage(client, context) };
   });
   return { ...cluster, answering: await findAnswering(context, cluster) };
@@ -43,7 +43,8 @@ async function readUsage(
 ): Promise<Source['usage']> {
   try {
     const survey = await surveyClients(client, keyFilterOf(config));
-    return { ...survey, tokens: await readTokenKind(client) };
+    const isKubernetes = await hasKubernetesKeys(client, sourceFilterOf(config));
+    return { ...survey, isKubernetes, tokens: await readTokenKind(client) };
   } catch (error) {
     logger.error({ reason: errorText(error) }, "could not survey the source's clients");
     return undefined;
@@ -66,7 +67,7 @@ async function findAnswering(context: Context, cluster: Cluster): Promise<readon
 
 export function surveyDestination(context: Context, source: Cluster): Promise<Destination> {
   return withClient('dest', context, async client => {
-    const cluster = await surveyCluster(client);
+    const cluster = await surveyCluster(client, context.config);
     if (cluster.isStandby) return cluster;
     const config = { ...context.config, onNonempty: 'refuse', afterPromote: true } as const;
     const { code, text } = await checkDestinationContents(config, client, source.clusterId);
@@ -88,7 +89,7 @@ export function listPeerUrls(side: Side, context: Context): Promise<string[]> {
   });
 }
 
-async function surveyCluster(client: EtcdClient): Promise<Cluster> {
+async function surveyCluster(client: EtcdClient, config: Config): Promise<Cluster> {
   const view = await listMembers(client, { linearizable: false });
   const members = view.members.filter(member => !(member.isLearner || isVirtual(member)));
   // A proxy answers that request itself, and leaves the ID out.
@@ -97,21 +98,23 @@ async function surveyCluster(client: EtcdClient): Promise<Cluster> {
   const cluster = { clusterId, members, isStandby: view.members.some(isVirtual) };
   // A standby may have no leader, so the other requests could time out.
   if (cluster.isStandby) return { ...cluster, hasAuth: false };
-  if (!(await hasAuth(client))) return { ...cluster, hasAuth: false, contents: await read(client) };
-  const reading = client.requireRoot().then(() => read(client));
+  if (!(await hasAuth(client)))
+    return { ...cluster, hasAuth: false, contents: await read(client, config) };
+  const reading = client.requireRoot().then(() => read(client, config));
   // A user that the operator named may be enough for a watch.
   const contents = await (client.user === undefined ? reading : unlessDenied(reading));
   return { ...cluster, hasAuth: true, contents };
 }
 
-async function read(client: EtcdClient): Promise<Contents> {
+async function read(client: EtcdClient, config: Config): Promise<Contents> {
+  const registry = sourceFilterOf({ ...config, prefix: [KUBERNETES_PREFIX], excludePrefix: [] });
   const { revision } = await readHeader(client, FROM_KEY);
   return {
     version: (await client.status()).version,
     revision,
     wasWritten: revision > EMPTY_REVISION,
     hasKeys: await hasKeysUnder(client, '' as ByteString),
-    isKubernetes: await hasKeysUnder(client, KUBERNETES_PREFIX),
+    isKubernetes: await hasKubernetesKeys(client, registry),
     manager: await detectManager(client),
   };
 }

@@ -3,7 +3,7 @@ import { type Finding, unknown, warning } from '../base/errors/finding.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import { hasKubernetesKeys } from '../clusters/kubernetes.ts';
 import type { Context } from '../config/context.ts';
-import { keyFilterOf } from '../config/key-filter.ts';
+import { sourceFilterOf } from '../config/key-filter.ts';
 
 const CHECK = 'promotion options';
 
@@ -18,13 +18,7 @@ export async function checkSkipCompaction(context: Context): Promise<readonly Fi
     return [];
   try {
     using source = await sourceCluster(context).connect();
-    if (
-      !(await hasKubernetesKeys(
-        source,
-        keyFilterOf({ ...config, destPrefix: undefined, noDestPrefix: false }),
-      ))
-    )
-      return [];
+    if (!(await hasKubernetesKeys(source, sourceFilterOf(config)))) return [];
   } catch (error) {
     return [unknown(CHECK, `could not search for Kubernetes' keys: ${errorText(error)}`)];
   }

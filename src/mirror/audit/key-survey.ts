@@ -32,11 +32,13 @@ export class KeySurvey {
 
   update(state: Keys): void {
     const prefixes = this.#config.prefix.filter(prefix => prefix !== '').map(utf8ToByteString);
-    let isKubernetes = this.#firstUnder(KUBERNETES_PREFIX, state) !== undefined;
+    const registered = this.#firstUnder(KUBERNETES_PREFIX, state);
+    let isKubernetes =
+      registered !== undefined && isKubernetesObject(KUBERNETES_PREFIX, registered.value);
     for (const prefix of prefixes.length > 0 ? prefixes : this.#filter.sourcePrefixes) {
       const first = this.#firstUnder(prefix, state);
       if (first !== undefined) this.#matched.add(prefix);
-      isKubernetes ||= first !== undefined && isKubernetesObject(first.value);
+      isKubernetes ||= first !== undefined && isKubernetesObject(prefix, first.value);
     }
     const unmatched = prefixes.filter(prefix => !this.#matched.has(prefix));
     // One empty prefix among several may be waiting for its keys. A wildcard is a mistake.

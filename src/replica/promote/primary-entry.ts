@@ -1,6 +1,5 @@
 import { errorText } from '../../base/errors/errors.ts';
-import { toByteString } from '../../base/model/bytes.ts';
-import { DEFAULT_NAMESPACE_KEY, hasKubernetesKeys } from '../../clusters/kubernetes.ts';
+import { hasKubernetesKeys, KUBERNETES_KEYS } from '../../clusters/kubernetes.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import {
   describeClosed,
@@ -16,7 +15,6 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { FAILURE, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
-import { KUBERNETES_KEY } from '../../server/promotion/compaction-facts.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 
@@ -26,8 +24,6 @@ import type { ClientPortsOptions } from '../peer/client-ports.ts';
  */
 
 const READ_TIMEOUT_MS = 1_000;
-/** For a standby that cannot be read. To compare a whole prefix, etcd would load all its values. */
-const KUBERNETES_KEYS = [toByteString(KUBERNETES_KEY), DEFAULT_NAMESPACE_KEY];
 
 /**
  * Encodes the transaction that stores a promotion's record.
@@ -44,6 +40,7 @@ export function encodePrimaryTxn(
 ): Uint8Array {
   const key = primaryKey(checkpointPrefix, record);
   const txn = new Writer();
+  // For a standby that cannot be read. To compare a whole prefix, etcd would load all its values.
   if (mayMislead) for (const each of KUBERNETES_KEYS) writeVersionCompare(txn, each, 0);
   const isOpen = !(mayMislead && isKubernetes);
   writePutOp(txn, key, encodePrimaryRecord({ ...record, isOpen }), 0n);

@@ -3,6 +3,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
+import { COMPACTOR_KEY } from '../../clusters/kubernetes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import type { MemberMetrics } from '../../etcd/client/member-metrics.ts';
@@ -18,9 +19,6 @@ const FIND_TIMEOUT_MS = 6_000;
 
 /** Counts from the first port that is found, so that a member that hangs delays the result little. */
 const READ_TIMEOUT_MS = 2_000;
-
-/** kube-apiserver's compactor keeps this key, outside its prefix. */
-export const KUBERNETES_KEY = Buffer.from('compact_rev_key');
 
 const DEBUG_VARS = z.object({ cmdline: z.array(z.string()) });
 
@@ -67,7 +65,11 @@ async function readIsCompacted(port: Port): Promise<boolean | undefined> {
 async function readHasKubernetes(port: Port, signal: AbortSignal): Promise<boolean> {
   using client = port.connect();
   client.requiresLeader = false;
-  const reading = client.range({ key: KUBERNETES_KEY, serializable: true, count_only: true });
+  const reading = client.range({
+    key: Buffer.from(COMPACTOR_KEY),
+    serializable: true,
+    count_only: true,
+  });
   return toNumber((await orAborted(reading, signal)).count) > 0;
 }
 

@@ -170,7 +170,7 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
       `an unsafe failover ${extra} of Kubernetes stays closed until it is confirmed`,
       async () => {
         const writes = Array.from({ length: 20 }, () => 'put a 1');
-        await using pair = await replicating(flag, 'put /registry/pods/a 1', ...writes);
+        await using pair = await replicating(flag, 'put /registry/pods/a k8s:enc:1', ...writes);
         const { source, standby, syncer, command } = pair;
         await source.members[0]?.stop('SIGKILL');
         if (extra.length > 0) await syncer.kill();

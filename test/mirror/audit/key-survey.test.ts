@@ -12,14 +12,20 @@ function surveyOf(flags: GivenFlags, keys: readonly string[], value?: string): K
 }
 
 test.each<[GivenFlags, string[], string, boolean]>([
-  [{}, ['/a', '/registry/pods/p'], 'v', true],
+  [{}, ['/a', '/registry/pods/p'], 'k8s\0pod', true],
   [{}, ['/a'], 'v', false],
+  [{}, ['/registry/web/1'], '10.0.0.1:80', false],
   [{}, ['/custom/pods/p'], 'k8s\0pod', true],
   [{ prefix: '/custom/' }, ['/a', '/custom/pods/p'], 'k8s\0pod', true],
-  [{ prefix: '/registry/pods/' }, ['/registry/pods/p'], 'v', true],
+  [{ prefix: '/registry/pods/' }, ['/registry/pods/p'], 'k8s\0pod', true],
   [{ prefix: '/a' }, ['/a', '/registry/pods/p'], 'v', false],
   [{ excludePrefix: '/registry/' }, ['/registry/pods/p'], 'k8s\0pod', false],
-  [{ excludePrefix: '/registry/events/' }, ['/registry/events/e', '/registry/pods/p'], 'v', true],
+  [
+    { excludePrefix: '/registry/events/' },
+    ['/registry/events/e', '/registry/pods/p'],
+    'k8s\0pod',
+    true,
+  ],
 ])(
   'with %j, the keys %j with the value %j belong to Kubernetes: %s',
   (flags, keys, value, expected) => {
