@@ -15,6 +15,7 @@ const FORMAT = 1;
 const ROW_BYTES = 12;
 const MAX_TTL = 2 ** 32 - 1;
 export const PAGE_LEASES = 400;
+const SMALL_PAGE_LEASES = 32;
 const MAX_PAGES = 5_000;
 
 export function ttlPrefix(checkpointKey: ByteString): ByteString {
@@ -22,7 +23,7 @@ export function ttlPrefix(checkpointKey: ByteString): ByteString {
 }
 
 /**
- * Returns the pages to write; an empty one is to be deleted. An ended lease stays in its page until
+ * Returns the pages to write, in order; an empty one is to be deleted. An ended lease stays in its page until
  * that is written anyway, and new ones go where there is most room, so the writes grow with the
  * rate of grants and not with the number of leases.
  */
@@ -39,20 +40,49 @@ export function planPages(prefix: ByteString, stored: TtlPages, leases: Ttls): T
     if (kept.size === 0) writes.set(key, kept);
     pages.set(key, kept);
   }
-  const fill = (key: ByteString, page: Map<bigint, number>): void => {
-    for (const [id, ttl] of missing) {
-      if (page.size >= PAGE_LEASES) return;
-      writes.set(key, page.set(id, ttl));
-      missing.delete(id);
-    }
-  };
-  for (const [key, page] of [...pages].toSorted(([, a], [, b]) => a.size - b.size))
-    if (page.size <= PAGE_LEASES / 2 || page.size + missing.size <= PAGE_LEASES) fill(key, page);
-  for (let number = 0; missing.size > 0 && number < MAX_PAGES; number += 1) {
-    const key = `${prefix}${number}` as ByteString;
-    if (!pages.has(key)) fill(key, new Map());
+  for (const [key, page] of placeLeases(prefix, pages, missing)) {
+    writes.delete(key);
+    writes.set(key, page);
   }
   return writes;
+}
+
+/**
+ * Moves the `missing` leases into pages, and yields those that change. Each version of a page uses
+ * quota until it is compacted, so single grants collect in a small page before they join a large one.
+ */
+function* placeLeases(
+  prefix: ByteString,
+  pages: ReadonlyMap<ByteString, Map<bigint, number>>,
+  missing: Map<bigint, number>,
+): Generator<readonly [ByteString, Ttls]> {
+  const bySize = [...pages].toSorted(([, a], [, b]) => a.size - b.size);
+  const [smallKey, small = new Map<bigint, number>()] =
+    bySize.find(([, page]) => page.size <= SMALL_PAGE_LEASES) ?? [];
+  const areFew = small.size + missing.size <= SMALL_PAGE_LEASES;
+  const emptied = areFew || small.size === 0 ? undefined : smallKey;
+  if (emptied !== undefined) for (const [id, ttl] of small) missing.set(id, ttl);
+  const hasRoom = ({ size }: Ttls): boolean =>
+    size <= PAGE_LEASES / 2 || size + missing.size <= PAGE_LEASES;
+  for (const [key, page] of bySize) {
+    const isTarget = areFew ? key === smallKey : key !== emptied && hasRoom(page);
+    if (isTarget && missing.size > 0) yield [key, fill(page, missing)];
+  }
+  for (let number = 0; missing.size > 0 && number < MAX_PAGES; number += 1) {
+    const key = `${prefix}${number}` as ByteString;
+    if (!pages.has(key)) yield [key, fill(new Map(), missing)];
+  }
+  // This comes last, so that a crash loses none of its leases.
+  if (emptied !== undefined) yield [emptied, new Map()];
+}
+
+function fill(page: Map<bigint, number>, missing: Map<bigint, number>): Ttls {
+  for (const [id, ttl] of missing) {
+    if (page.size >= PAGE_LEASES) break;
+    page.set(id, ttl);
+    missing.delete(id);
+  }
+  return page;
 }
 
 export function encodePage(page: Ttls): Uint8Array {

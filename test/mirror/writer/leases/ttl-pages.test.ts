@@ -47,3 +47,22 @@ test('reads format 1, and no lease from anything else', () => {
   expect(read('0170000000000000010000001e')).toEqual([[0x7000_0000_0000_0001n, 30]]);
   for (const hex of ['', '0170', '0270000000000000010000001e']) expect(read(hex)).toEqual([]);
 });
+
+test('single grants write little, and no write drops a stored lease', () => {
+  const grants = 600;
+  const leases = new Map<bigint, number>();
+  const stored = new Map<ByteString, ReadonlyMap<bigint, number>>();
+  let bytes = 0;
+  for (let id = 1n; id <= grants; id += 1n) {
+    for (const [key, page] of planPages('p/' as ByteString, stored, leases.set(id, 10))) {
+      bytes += encodePage(page).length;
+      if (page.size === 0) stored.delete(key);
+      else stored.set(key, page);
+      expect(new Set([...stored.values()].flatMap(each => [...each.keys()])).size).toBe(
+        leases.size,
+      );
+    }
+  }
+  expect(bytes / grants).toBeLessThan(300);
+  expect(stored.size).toBe(3);
+});
