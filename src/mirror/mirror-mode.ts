@@ -216,9 +216,8 @@ export class MirrorMode implements Mode {
         return 'prepare';
       case 'catching-up':
       case 'standby':
-        return 'observe';
       case 'promoted':
-        return 'finish';
+        return 'observe';
       default:
         return undefined;
     }

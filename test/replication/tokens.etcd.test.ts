@@ -155,8 +155,9 @@ for (const flag of ['--source=raft', '--source=watch']) {
       expect(await command([...planned, '--dry-run'])).toMatch(
         /restart: any grpc-proxy.*\n.*restart: watchers/,
       );
+      const moving = await logIn(source, 1_500);
       await command(planned);
-      await expectRejected(standby, await logIn(source, 1_500));
+      await expectRejected(standby, moving);
       const returning = await logIn(standby, 900);
       await command(['failback', '--yes']);
       await syncer.until(

@@ -21,11 +21,9 @@ const POLL_MS = 2_000;
 const BATCH = 100;
 /** The indexes are read again after this many entries. */
 const ROUND = 20 * PADDING_RATE;
-/** Clients that hang for longer than this takes will have been restarted. */
-const MAX_PROMOTED_GAP = 300 * PADDING_RATE;
 
-/** `observe` adds no entries. After a promotion, `finish` covers tokens that were issued too late for it. */
-export type IndexDuty = 'observe' | 'prepare' | 'finish';
+/** `observe` adds no entries. */
+export type IndexDuty = 'observe' | 'prepare';
 
 interface KeeperHost {
   /** undefined while the clusters are not to be asked. */
@@ -36,10 +34,7 @@ interface KeeperHost {
 
 /** Never exceeds the gap, or two pairs in opposite directions would drive each other's indexes up. */
 export function entriesToAdd(duty: IndexDuty | undefined, gap: number): number {
-  const isDue =
-    duty === 'prepare'
-      ? gap > INDEX_SLACK && gap <= MAX_INDEX_GAP
-      : duty === 'finish' && gap <= MAX_PROMOTED_GAP;
+  const isDue = duty === 'prepare' && gap > INDEX_SLACK && gap <= MAX_INDEX_GAP;
   return isDue ? Math.min(gap, ROUND) : 0;
 }
 

@@ -31,8 +31,6 @@ test.each([
   ['prepare', 1e6, 20_000],
   ['prepare', 1e8, 0],
   ['observe', 1e6, 0],
-  ['finish', 3, 3],
-  ['finish', 1e6, 0],
 ] as const)('to %s with a gap of %i, adds %i entries', (duty, gap, count) => {
   expect(entriesToAdd(duty, gap)).toBe(count);
 });
