@@ -9,7 +9,7 @@ import {
   type PromotionStatus,
 } from '../../server/promotion/types.ts';
 import type { RestartKind } from '../../server/restarts/types.ts';
-import { describeRestart } from '../../server/restarts/types.ts';
+import { describeRestart, NAMED_LIKE_A_LOCK } from '../../server/restarts/types.ts';
 
 /*
  * Formats the result of `promote`, which ends replication and opens the destination to clients.
@@ -127,7 +127,7 @@ export function destinationText({ destination, client_urls }: PromotionStatus): 
 }
 
 function reportText(status: PromotionStatus, all: readonly Row[], refusal?: string): string {
-  const { hindrances, warnings, error } = status;
+  const { hindrances, error } = status;
   const options: Row = ['options', status.options?.join(' ')];
   const rows = [...all, options].flatMap(([name, value]) =>
     value === undefined ? [] : [{ name, value }],
@@ -137,7 +137,7 @@ function reportText(status: PromotionStatus, all: readonly Row[], refusal?: stri
     headline(status, refusal),
     ...rows.map(({ name, value }) => `  ${name.padEnd(width)}  ${value}`),
     ...hindrances.map(issue => `  blocker: ${issueText(issue)}`),
-    ...warnings.map(issue => `  warning: ${issueText(issue)}`),
+    ...warningsOf(status).map(issue => `  warning: ${issueText(issue)}`),
     ...restartLines(status),
     // Do not repeat an error that is already listed as a blocker.
     ...(error === undefined || hindrances.some(({ code }) => code === error.code)
@@ -154,7 +154,7 @@ function reportText(status: PromotionStatus, all: readonly Row[], refusal?: stri
  * already switch and the leases that they do not renew are revoked.
  */
 export function interimText(status: PromotionStatus): string {
-  const warningLines = status.warnings.map(issue => `  warning: ${issueText(issue)}`);
+  const warningLines = warningsOf(status).map(issue => `  warning: ${issueText(issue)}`);
   const grace = describeGrace(status);
   const graceLines =
     grace === undefined ? [] : [`  grace: ${grace}; clients need not wait for that`];
@@ -165,16 +165,21 @@ export function interimText(status: PromotionStatus): string {
 
 /** The warnings come first, since some of them say what to do before any client moves. */
 export function completionText(status: PromotionStatus): string {
-  const { warnings, rehearsal } = status;
   // The other restarts can wait for the report.
   const lines = [
-    ...warnings.map(issue => `  ${issueText(issue)}`),
+    ...warningsOf(status).map(issue => `  ${issueText(issue)}`),
     ...restartLines(status, 'locks'),
   ].map(printable);
-  const [heading, result] = rehearsal
+  const [heading, result] = status.rehearsal
     ? ['Before you test:', 'The standby is writable. Start the clients that you want to test.']
     : ['Before you switch clients:', 'Promotion complete. Switch clients to the destination now.'];
   return [...(lines.length > 0 ? [heading, ...lines] : []), result].join('\n');
+}
+
+/** The JSON names locks in both lists, and the text in only one. */
+function warningsOf({ warnings, restarts = [] }: PromotionStatus): readonly PromotionIssue[] {
+  const hasLocks = restarts.some(({ kind }) => kind === 'locks');
+  return warnings.filter(({ text }) => !(hasLocks && text.includes(NAMED_LIKE_A_LOCK)));
 }
 
 /** A warning about revisions already has the advice, with its figures. */

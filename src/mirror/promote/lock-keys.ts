@@ -1,14 +1,18 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { formatCountOf } from '../../base/util/units.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
 import { isLockKey } from '../../clusters/clients/leased-keys.ts';
-import type { LockKeys } from '../../server/promotion/types.ts';
+import { quote } from '../../etcd/wire/describe.ts';
+import type { LockKeys, PromotionIssue } from '../../server/promotion/types.ts';
+import { NAMED_LIKE_A_LOCK } from '../../server/restarts/types.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
 
 /** A session holds a few locks. A lease with more keys than this expires data, such as events. */
 const MAX_KEYS_PER_LEASE = 1_000;
 /** The search lets the promotion's other work run after this long. */
 const SLICE_MS = 2;
+const KEY_CHARACTERS = 80;
 
 /** Searches the replicated keys, without reading their values. Returns undefined if none is found. */
 export async function findLockKeys(
@@ -33,4 +37,12 @@ export async function findLockKeys(
     sliceStartedMs = performance.now();
   }
   return example === undefined ? undefined : { count, example };
+}
+
+/** Locks order their waiters by create revision, which keys written in one batch have in common. */
+export function lockWarnings(found: LockKeys | undefined): PromotionIssue[] {
+  if (found === undefined) return [];
+  const example = quote(found.example.slice(0, KEY_CHARACTERS));
+  const text = `found ${formatCountOf(found.count, 'key')} ${NAMED_LIKE_A_LOCK}, such as ${example}. Mirror mode does not preserve the order of waiters, so two clients could hold one lock: stop all holders and waiters before switching them, then start them with new sessions`;
+  return [{ text }];
 }

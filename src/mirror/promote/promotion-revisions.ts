@@ -8,15 +8,11 @@ import { toNumber } from '../../etcd/client/int64.ts';
 import { isCompacted } from '../../etcd/client/is-compacted.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import type { PromotionRequest, RevisionWork, WriteRates } from '../../server/promotion/types.ts';
+import { KEYS_PER_WRITE } from '../../server/restarts/types.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { RevisionBump } from './revision-bump.ts';
 import { isSmallWork } from './revisions.ts';
 import { rewriteStaleKeys, type StaleKeysOptions, staleKeys } from './stale-keys.ts';
-
-/**
- * Number of keys that can be rewritten in the time of one single write, because they are batched.
- */
-const KEYS_PER_WRITE = 10;
 
 /** Called with the amount done so far, and the total. */
 export type OnProgress = (done: number, total: number) => void;

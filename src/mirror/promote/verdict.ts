@@ -11,6 +11,7 @@ import type {
   PromotionVerdict,
 } from '../../server/promotion/types.ts';
 import { compareRevisions } from '../guards/revisions.ts';
+import { lockWarnings } from './lock-keys.ts';
 import { revisionWarnings, unapplied } from './revisions.ts';
 
 /** Restoring a lease's TTL takes three requests: a lookup, a revoke and a grant. */
@@ -52,6 +53,7 @@ export function evaluatePromotion(
       ...(request.rehearsal ? [] : lossWarnings(facts, request)),
       ...missedWriteWarnings(facts),
       ...revisionWarnings(facts, request),
+      ...lockWarnings(facts.lockKeys),
       ...changedKeyWarnings(facts, request),
       ...unappliedAuthWarnings(facts),
       ...(request.rehearsal ? skippedTtlWarnings : raisedTtlWarnings)(facts, request),

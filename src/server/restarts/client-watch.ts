@@ -13,17 +13,21 @@ import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { countKeys } from '../../etcd/client/prefix.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import { failoverWith } from '../promotion/options.ts';
 import { situationOf } from '../status/situation.ts';
 import type { Status } from '../status/status.ts';
-import { predictRestarts, revisionGapOf } from './facts.ts';
+import { type Known, predictRestarts, revisionGapOf } from './facts.ts';
 import type { Clients } from './restarts.ts';
 import type { Restart } from './types.ts';
 
 const TICK_MS = 1_000;
-const INTERVAL_MS = 10_000;
-/** Lengthens the interval, so that a cluster with many leases gets ten requests per second on average. */
+const FIRST_INTERVAL_MS = 10_000;
+/** Below the five minutes after which an unused token expires, since a login is a raft entry. */
+const LAST_INTERVAL_MS = 240_000;
+/** Lengthens the interval, so that a cluster gets at most ten requests per second on average. */
 const MS_PER_REQUEST = 100;
 /** What a search through the index of keys counts for. */
 const KEY_SEARCH_REQUESTS = 200;
@@ -44,12 +48,10 @@ const KNOWN = z.object({
     tokenKind: z.enum(TOKEN_KINDS),
   }),
   revisionGap: z.number().or(z.literal('high')),
+  keys: z.number(),
 });
 
-interface Known {
-  readonly clients: Clients;
-  readonly revisionGap: number | 'high';
-}
+type Survey = Omit<Known, 'revisionGap'> & { readonly requests: number };
 
 export const UNEXAMINED: Clients = {
   registrations: [],
@@ -77,6 +79,19 @@ export async function readClients(
   return { ...clients, isKubernetes, requests: survey.requests + KEY_SEARCH_REQUESTS };
 }
 
+async function countMirroredKeys(client: EtcdClient, config: Config): Promise<number> {
+  let keys = 0;
+  for (const prefix of keyFilterOf(config).destinationPrefixes)
+    keys += (await unlessDenied(countKeys(client, prefix))) ?? 0;
+  return keys;
+}
+
+/** Clients rarely change, so the interval doubles with each survey, whether or not it has failed. */
+export function surveyDelayMs(earlierSurveys: number, requests: number): number {
+  const intervalMs = Math.min(LAST_INTERVAL_MS, FIRST_INTERVAL_MS * 2 ** earlierSurveys);
+  return Math.max(intervalMs, requests * MS_PER_REQUEST);
+}
+
 export function clientsFile({ config, logger }: Context): Evidence<Known> {
   return evidenceFile<Known>(config.dataDir.evidence('clients'), KNOWN, logger);
 }
@@ -95,6 +110,7 @@ export class ClientWatch {
   #stage: string | undefined;
   #access: PairAccess | undefined;
   #dueMs = 0;
+  #surveys = 0;
 
   constructor(context: Context, service: Service) {
     this.#context = context;
@@ -110,8 +126,8 @@ export class ClientWatch {
   restartsIn(status: Status): readonly Restart[] | undefined {
     const hasStandby = ['following', 'rehearsing', 'unconnected'].includes(situationOf(status));
     if (this.#known === undefined || !hasStandby) return undefined;
-    const gap = revisionGapOf(status) ?? this.#known.revisionGap;
-    return predictRestarts(status, this.clients, gap, failoverWith(status.promotion_options));
+    const known = { ...this.#known, revisionGap: this.#gapIn(status) };
+    return predictRestarts(status, known, failoverWith(status.promotion_options));
   }
 
   async start(): Promise<AsyncDisposable> {
@@ -129,28 +145,41 @@ export class ClientWatch {
     const status = this.#service.status();
     if (stageOf(status) !== this.#stage) {
       this.#access?.[Symbol.dispose]();
-      [this.#access, this.#stage, this.#dueMs] = [undefined, stageOf(status), 0];
+      [this.#access, this.#stage, this.#dueMs, this.#surveys] = [undefined, stageOf(status), 0, 0];
     }
     if (this.#stage === undefined || performance.now() < this.#dueMs) return;
-    const { requests = 0, ...clients } = {
-      ...this.clients,
-      ...(await this.#survey(signal).catch(this.#logFailure)),
-    };
-    this.#dueMs = performance.now() + INTERVAL_MS + requests * MS_PER_REQUEST;
-    const known = { clients, revisionGap: revisionGapOf(status) ?? this.#known?.revisionGap ?? 0 };
+    const revisionGap = this.#gapIn(status);
+    const survey = await this.#survey(revisionGap === 'high', signal).catch(this.#logFailure);
+    this.#dueMs = performance.now() + surveyDelayMs(this.#surveys, survey?.requests ?? 0);
+    this.#surveys += 1;
+    const { clients, keys } = survey ?? this.#known ?? { clients: UNEXAMINED, keys: 0 };
+    const known = { clients, revisionGap, keys };
     if (signal.aborted || isDeepStrictEqual(known, this.#known)) return;
     await this.#file.save(known);
     this.#known = known;
   }
 
-  async #survey(signal: AbortSignal): ReturnType<typeof readClients> {
+  #gapIn(status: Status): Known['revisionGap'] {
+    return revisionGapOf(status) ?? this.#known?.revisionGap ?? 0;
+  }
+
+  async #survey(hasHighRevision: boolean, signal: AbortSignal): Promise<Survey> {
     const config = await this.#service.currentConfig();
     // Replication logs the connection errors.
     const logger = createLogger({ level: 'silent', format: 'json' });
     this.#access ??= new PairAccess({ ...this.#context, config, logger });
     // A replica's standby would forward the login, and each question about a lease.
     const side = config.mode === 'replica' ? 'source' : 'destination';
-    return await this.#access.use(side, client => readClients(client, config), signal, TIMEOUT_MS);
+    const rewritesKeys = config.mode !== 'replica' && !hasHighRevision;
+    const read = async (client: EtcdClient): Promise<Survey> => {
+      const { requests, ...clients } = await readClients(client, config);
+      return {
+        clients,
+        requests,
+        keys: rewritesKeys ? await countMirroredKeys(client, config) : 0,
+      };
+    };
+    return await this.#access.use(side, read, signal, TIMEOUT_MS);
   }
 
   readonly #logFailure = (error: unknown): undefined =>

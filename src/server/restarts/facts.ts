@@ -2,19 +2,27 @@ import type { Promotion } from '../promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../promotion/types.ts';
 import type { Status } from '../status/status.ts';
 import { type Clients, findRestarts, fitsBumpLimit } from './restarts.ts';
-import type { MirrorOutcome, Restart } from './types.ts';
+import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from './types.ts';
 
 /* Takes the facts for restarts.ts from a status or a promotion. Pure. */
 
+/** What the service remembers for a failover. */
+export interface Known {
+  readonly clients: Clients;
+  readonly revisionGap: number | 'high';
+  /** How many keys a mirror's promotion would rewrite, at most. */
+  readonly keys: number;
+}
+
 /** Returns the restarts that a failover with these options would need now. */
 export function predictRestarts(
-  { mode, tokens }: Status,
-  clients: Clients,
-  revisionGap: number | 'high',
+  { mode, tokens }: Pick<Status, 'mode' | 'tokens'>,
+  known: Known,
   request: PromotionRequest,
 ): readonly Restart[] {
+  const { clients } = known;
   const mirror =
-    mode === 'replica' ? undefined : { revisions: predictRevisions(revisionGap, request), tokens };
+    mode === 'replica' ? undefined : { revisions: predictRevisions(known, request), tokens };
   return findRestarts({ clients, request, isFailover: true, isDone: false, mirror });
 }
 
@@ -27,12 +35,13 @@ export function revisionGapOf({ destination, positions }: Status): number | 'hig
 }
 
 function predictRevisions(
-  gap: number | 'high',
+  { revisionGap, keys }: Known,
   request: PromotionRequest,
 ): MirrorOutcome['revisions'] {
-  if (gap === 'high') return gap;
+  if (revisionGap === 'high') return revisionGap;
+  const writes = revisionGap + keys / KEYS_PER_WRITE;
   const isRaised =
-    request.bumpMargin !== undefined || (request.bumpLimit > 0 && fitsBumpLimit(gap, request));
+    request.bumpMargin !== undefined || (request.bumpLimit > 0 && fitsBumpLimit(writes, request));
   return isRaised ? 'raised' : 'low';
 }
 

@@ -1,5 +1,10 @@
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 
+/** Identifies the warning that a restart of the kind `locks` repeats. */
+export const NAMED_LIKE_A_LOCK = 'named like a lock or an election';
+/** How many keys a promotion can rewrite in the time of a single write, because they are batched. */
+export const KEYS_PER_WRITE = 10;
+
 /** In the order in which to restart them. `unknown` stands for clients that could not be examined. */
 export type RestartKind =
   | 'proxies'

@@ -1,8 +1,11 @@
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { completionText } from '../../../src/cli/promote/report.ts';
+import { lockWarnings } from '../../../src/mirror/promote/lock-keys.ts';
 import { failoverWith } from '../../../src/server/promotion/options.ts';
-import type { PromotionRequest } from '../../../src/server/promotion/types.ts';
-import { UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
+import type { PromotionRequest, PromotionStatus } from '../../../src/server/promotion/types.ts';
+import { surveyDelayMs, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
+import { predictRestarts } from '../../../src/server/restarts/facts.ts';
 import { type Clients, findRestarts } from '../../../src/server/restarts/restarts.ts';
 import type { MirrorOutcome, Restart } from '../../../src/server/restarts/types.ts';
 
@@ -90,4 +93,26 @@ test('offers only the remedies that can still work', () => {
 test('shows a few names, as plain text', () => {
   const [restart] = find({ clients: { registrations: groups('`rm`\n', 'b', 'c', 'd') } });
   expect(restart?.clients).toContain('("\\x60rm\\x60\\x0a", "b", "c" and 1 more)');
+});
+
+test('prints a lock once, with or without a list of restarts', () => {
+  const warnings: PromotionStatus['warnings'] = lockWarnings({ count: 1, example: 'jobs/abc' });
+  for (const restarts of [undefined, find({ mirror: { lockKey: 'jobs/abc' } })])
+    expect(completionText({ warnings, restarts } as PromotionStatus).match(/jobs/g)).toHaveLength(
+      1,
+    );
+});
+
+test.each([
+  [1_000, false],
+  [500_000, true],
+])('with %i keys to rewrite, predicts low revisions: %s', (keys, isLow) => {
+  const known = { clients: UNEXAMINED, revisionGap: 100, keys };
+  const restarts = predictRestarts({ mode: 'mirror' }, known, failoverWith({}));
+  expect(restarts.some(({ kind }) => kind === 'revisions')).toBe(isLow);
+});
+
+test('surveys become rare, and an expensive one is never repeated soon', () => {
+  expect([0, 1, 5_000].map(count => surveyDelayMs(count, 0))).toEqual([10_000, 20_000, 240_000]);
+  expect(surveyDelayMs(0, 2_000)).toBe(200_000);
 });
