@@ -107,7 +107,7 @@ export class ClusterReader implements AsyncDisposable {
       ...this.#options,
       clusterId: () => this.#clusterId,
       shouldPoll: member =>
-        this.#expectsRecord && member === this.#healthy.find(each => !each.isStalled),
+        this.#expectsRecord && member === this.#healthy.find(each => each.canPoll),
     });
   }
 

@@ -70,6 +70,8 @@ export class MemberReader implements AsyncDisposable {
   #changedMs = Number.NEGATIVE_INFINITY;
   #retryMs = 0;
   #wasAdmitted = false;
+  /** True if contact was lost after the last reading. The member may have returned as a standby. */
+  #wasAway = false;
   #isLoggedIn = false;
   #busySinceMs: number | undefined;
   #refusals = { count: 0, untilMs: 0 };
@@ -90,14 +92,15 @@ export class MemberReader implements AsyncDisposable {
     return this.error === undefined || isDeadlineExceeded(this.error);
   }
 
-  /** True if the member responds and has been read before, but its reads now time out. */
+  /** True if the member has kept responding since it was read, but its reads now time out. */
   get isOverloaded(): boolean {
-    return this.reading !== undefined && isDeadlineExceeded(this.error);
+    return this.reading !== undefined && !this.#wasAway && isDeadlineExceeded(this.error);
   }
 
-  /** True if a request has been in flight for so long that another member should be polled. */
-  get isStalled(): boolean {
-    return this.#busySinceMs !== undefined && performance.now() - this.#busySinceMs > POLL_MS;
+  /** False without a login, or while a request is so late that another member should be polled. */
+  get canPoll(): boolean {
+    if (!this.#isLoggedIn) return false;
+    return this.#busySinceMs === undefined || performance.now() - this.#busySinceMs <= POLL_MS;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -196,6 +199,7 @@ export class MemberReader implements AsyncDisposable {
       .map(each => ({ clientUrls: each.clientURLs ?? [], peerUrls: each.peerURLs ?? [] }));
     this.reading = { view, startedMs, memberId: toId(header?.member_id), advertised };
     this.error = undefined;
+    this.#wasAway = false;
     this.#refusals = { count: 0, untilMs: 0 };
     this.#setHealthy(true);
   }
@@ -215,7 +219,10 @@ export class MemberReader implements AsyncDisposable {
       this.#refusals = { count, untilMs: nowMs + backoffMs(count, LOGIN_BACKOFF) };
       this.#disconnect();
     } else if (!isElecting || this.#client === undefined) {
-      if (this.#client === undefined || !isDeadlineExceeded(error)) this.clusterId = undefined;
+      if (this.#client === undefined || !isDeadlineExceeded(error)) {
+        this.clusterId = undefined;
+        this.#wasAway = true;
+      }
       // This drops the token too. A restored member would wait forever for the raft index in it.
       this.#disconnect();
       this.#retryMs = nowMs + retryDelayMs(error);
