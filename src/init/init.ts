@@ -74,7 +74,7 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   const host = await surveyHost(out, config, given, source, dest);
   const facts = { given, config, source, dest, host, identities };
   const chosen = await findWorkingPlan(facts, options);
-  const all = settingsOf(chosen);
+  const all = chosenSettings(chosen);
   options.validate(loadSettings(all, environment));
   files.write(out, configText(chosen.choices));
   const hasDropIn =
@@ -96,7 +96,7 @@ async function findWorkingPlan(facts: Facts, options: InitOptions): Promise<Plan
 /** Returns why the plan for these facts would not work. */
 async function tryPlan(facts: Facts, options: InitOptions): Promise<string | undefined> {
   try {
-    const loaded = loadSettings(settingsOf(plan(facts)), options.environment);
+    const loaded = loadSettings(chosenSettings(plan(facts)), options.environment);
     options.validate(loaded);
     return await options.findFault(loaded.config);
   } catch (error) {
@@ -105,7 +105,7 @@ async function tryPlan(facts: Facts, options: InitOptions): Promise<string | und
   }
 }
 
-function settingsOf({ choices }: Plan): Settings {
+function chosenSettings({ choices }: Plan): Settings {
   return Object.assign({}, ...choices.map(choice => choice.settings));
 }
 

@@ -1,30 +1,15 @@
 import { formatCount } from '../../base/util/units.ts';
-import { hasKubernetesKeys } from '../../clusters/kubernetes.ts';
 import type { Context } from '../../config/context.ts';
-import { keyFilterOf } from '../../config/key-filter.ts';
 import { assumedQuota } from '../../download/transfer-limit.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { isCompacted } from '../../etcd/client/is-compacted.ts';
-import { kubernetesRefusal } from '../../server/promotion/skip-compaction.ts';
-import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { readQuota } from '../rehearsal/make-room.ts';
 
 /* What a mirror's promotion has to check under --skip-compaction. */
 
 /** Covers what is written between two chances to compact. */
 const HEADROOM_BYTES = 256 * 1024 ** 2;
-
-/** Throws CONFIG_INVALID if the request must not skip the compaction. */
-export async function refuseForKubernetes(
-  { config }: Context,
-  client: EtcdClient,
-  request: PromotionRequest | undefined,
-  isStandbyOnly = false,
-): Promise<void> {
-  if (request?.skipCompaction && (await hasKubernetesKeys(client, keyFilterOf(config))))
-    throw kubernetesRefusal(request, isStandbyOnly);
-}
 
 /** A primary that rejects writes would be worse than cancelled watches. */
 export async function isNearQuota(context: Context, client: EtcdClient): Promise<boolean> {

@@ -1,8 +1,9 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Context } from '../../config/context.ts';
 import type { PromotionIssue, PromotionRequest } from '../../server/promotion/types.ts';
+import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../guards/revisions.ts';
-import { refuseForKubernetes, warnIfCompacted } from './kept-history.ts';
+import { warnIfCompacted } from './kept-history.ts';
 import { checkLeftovers } from './leftover-check.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 

@@ -7,7 +7,7 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
-import { refuseForKubernetes } from '../promote/kept-history.ts';
+import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
 import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
 import { copyToSource, recordOfUndo } from './announce-undo.ts';
 import { Cleanup } from './cleanup.ts';

@@ -29,6 +29,7 @@ const EDGE: Readonly<Record<string, readonly string[]>> = {
     'etcd/client/grpc-resolver.ts',
     'old-source/client-writes.ts',
     'server/http/admin-socket.ts',
+    'server/restarts/client-watch.ts',
     'server/status/probes/name-watch.ts',
     'server/status/probes/workspace-watch.ts',
     'storage/data-dir/ballast.ts',

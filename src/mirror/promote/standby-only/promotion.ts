@@ -23,6 +23,7 @@ import {
   type StepProgress,
   stepProgress,
 } from '../../../server/promotion/types.ts';
+import { refuseForKubernetes } from '../../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
 import { leaderKey } from '../../ha/leader-key.ts';
@@ -32,7 +33,7 @@ import { LeaseScope } from '../../writer/leases/lease-scope.ts';
 import { deletePages, type Ttls } from '../../writer/leases/ttl-pages.ts';
 import { announcePrimary } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
-import { refuseForKubernetes, warnIfCompacted } from '../kept-history.ts';
+import { warnIfCompacted } from '../kept-history.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { raiseIndex } from '../raise-index.ts';
 import { PromotionReadiness } from '../readiness.ts';

@@ -1,5 +1,6 @@
 import type { Logger } from '../../../../src/base/logger.ts';
 import { NEW_MEMBERSHIP } from '../../../../src/base/model/membership.ts';
+import { UNEXAMINED } from '../../../../src/server/restarts/client-watch.ts';
 import * as http from './http.ts';
 
 /* Replaces the modules that would reach the real machine, and decide nothing in replica mode. */
@@ -23,6 +24,12 @@ export const watchNames = nothing;
 export class ClientWrites {
   readonly times = {};
   readonly [Symbol.dispose] = nothing;
+}
+
+export class ClientWatch {
+  readonly clients = UNEXAMINED;
+  readonly start = nothing;
+  readonly restartsIn = nothing;
 }
 
 export class WorkspaceWatch {
