@@ -5,6 +5,7 @@ import { liftCommand } from '../../src/cli/maintain/lift.ts';
 import { addOptions, configOf } from '../../src/cli/options/command-options.ts';
 import { configCommand } from '../../src/cli/setup/config.ts';
 import { runCommand } from '../../src/cli/setup/run.ts';
+import { GATEWAY_OPTIONS } from '../../src/config/options/gateway.ts';
 import { OPTIONS } from '../../src/config/options.ts';
 import { OPTIONS_OF_COMMAND } from '../../src/config/suggestions.ts';
 import { CertificateFolder } from '../kit/certs.ts';
@@ -68,9 +69,11 @@ test('the help follows the configuration file and the environment, and works wit
 });
 
 test.each([[['--help-all']], [['--source=watch', '--help-all']]])(
-  'run %j lists every option',
+  "run %j lists every option but the gateway's",
   async words => {
-    const all = Object.values(OPTIONS).map(({ flag }) => flag);
+    const all = Object.entries(OPTIONS).flatMap(([name, { flag }]) =>
+      name in GATEWAY_OPTIONS ? [] : flag,
+    );
     expect(flagsIn(await helpOf(...words))).toEqual(expect.arrayContaining(all));
   },
 );

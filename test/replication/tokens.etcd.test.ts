@@ -1,4 +1,5 @@
 // @module-tag ci
+// @module-tag data-safety
 import { rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import { inParallel } from '../../src/base/util/in-parallel.ts';

@@ -67,7 +67,7 @@ export function parseClientAuthorities(received: Buffer): string[] | undefined {
     const request = findCertificateRequest(new Fields(received));
     request.vector(1); // certificate_types
     request.vector(2); // supported_signature_algorithms
-    const subjects = request.vector(2).map(list => formatName(list.vector(2).derValue()));
+    const subjects = request.vector(2).readAll(list => formatName(list.vector(2).derValue()));
     return subjects.length === 0 ? undefined : subjects;
   } catch (error) {
     // The bytes ended without a complete request.
@@ -89,7 +89,7 @@ function findCertificateRequest(records: Fields): Fields {
 
 /** A name is a sequence of sets of attributes, each with a type and a value. */
 function formatName(name: Fields): string {
-  const attributes = name.map(sets => sets.derValue().map(set => set.derValue())).flat();
+  const attributes = name.readAll(sets => sets.derValue().readAll(set => set.derValue())).flat();
   const format = (attribute: Fields): string => {
     const type = attribute.derValue().rest.toString('hex');
     return `${ATTRIBUTES[type] ?? type}=${attribute.derValue().rest.toString('utf8')}`;
@@ -127,7 +127,7 @@ class Fields {
   }
 
   /** Repeats `read` until no bytes are left. */
-  map<T>(read: (fields: Fields) => T): T[] {
+  readAll<T>(read: (fields: Fields) => T): T[] {
     const items: T[] = [];
     while (this.rest.length > 0) items.push(read(this));
     return items;

@@ -44,6 +44,7 @@ export class SideChecks {
     { destination }: PromotionPipeline,
     signal: AbortSignal,
   ): Promise<void> {
+    if (!request.skipCompaction) return;
     const refuse = () => refuseForKubernetes(this.#context, destination.client, request);
     await (request.dryRun ? refuse() : this.#retry("search for Kubernetes' keys", refuse, signal));
   }

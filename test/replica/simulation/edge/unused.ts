@@ -1,6 +1,5 @@
 import type { Logger } from '../../../../src/base/logger.ts';
 import { NEW_MEMBERSHIP } from '../../../../src/base/model/membership.ts';
-import { UNEXAMINED } from '../../../../src/server/restarts/client-watch.ts';
 import * as http from './http.ts';
 
 /* Replaces the modules that would reach the real machine, and decide nothing in replica mode. */
@@ -27,7 +26,7 @@ export class ClientWrites {
 }
 
 export class ClientWatch {
-  readonly clients = UNEXAMINED;
+  readonly clients = { registrations: [], locks: [], leaders: [], applications: [] };
   readonly start = nothing;
   readonly restartsIn = nothing;
 }
