@@ -3,11 +3,11 @@ import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { ANONYMOUS } from '../etcd/client/auth-token.ts';
-import { clusterIdOf } from '../etcd/client/cluster-identity.ts';
 import type { EndpointSearch } from '../etcd/client/endpoint-selection.ts';
 import { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { type ClientSide, isEtcdError, sideCode } from '../etcd/client/grpc-errors.ts';
-import { toId } from '../etcd/client/int64.ts';
+import { toId, toNumber } from '../etcd/client/int64.ts';
+import { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 import type { Answer } from './choose-cluster.ts';
 
 const DEADLINE_MS = 4_000;
@@ -20,6 +20,11 @@ interface AskOptions extends EndpointSearch {
   readonly side: ClientSide;
 }
 
+interface Reply {
+  readonly header: pb.IResponseHeader | null | undefined;
+  readonly clientUrls?: readonly string[];
+}
+
 /**
  * Asks an endpoint which cluster it belongs to. It never logs in: another cluster must not receive
  * the password, and at a replica's standby a login is a write, which needs a leader.
@@ -27,39 +32,39 @@ interface AskOptions extends EndpointSearch {
 export async function askEndpoint(
   endpoint: string,
   { tls, side, requiresLeader, signal }: AskOptions,
-): Promise<Answer> {
+): Promise<Answer & { readonly term: number }> {
   signal.throwIfAborted();
   const transport = { tls, sharesTls: true, usesHttp2: true, deadlineMs: DEADLINE_MS };
   using client = new EtcdClient({ endpoints: [endpoint], side, ...ANONYMOUS, ...transport });
   client.requiresLeader = requiresLeader;
-  return { endpoint, ...(await orAborted(ask(client, side), signal)) };
+  const { header, clientUrls = [] } = await orAborted(ask(client, side), signal);
+  const term = toNumber(header?.raft_term);
+  return { endpoint, clusterId: toId(header?.cluster_id), clientUrls, term };
 }
 
-async function ask(client: EtcdClient, side: ClientSide): Promise<Omit<Answer, 'endpoint'>> {
+async function ask(client: EtcdClient, side: ClientSide): Promise<Reply> {
   const listed = await unlessRefused(client.memberList({ linearizable: false }));
-  if (listed === undefined)
-    return {
-      clusterId: (await unlessRefused(clusterIdByWatch(client, side))) ?? 0n,
-      clientUrls: [],
-    };
-  const clusterId = toId(listed.header?.cluster_id);
+  if (listed === undefined) {
+    const refusal = await unlessRefused(refusedWatch(client, side));
+    return { header: refusal && pb.WatchResponse.decode(refusal).header };
+  }
   const clientUrls = (listed.members ?? []).flatMap(({ clientURLs }) => clientURLs ?? []);
-  if (clusterId !== 0n) return { clusterId, clientUrls };
+  if (toId(listed.header?.cluster_id) !== 0n) return { header: listed.header, clientUrls };
   // `etcd grpc-proxy` lists itself, but forwards this call.
   const status = await unlessRefused(client.status());
-  return { clusterId: toId(status?.header?.cluster_id), clientUrls: [] };
+  return { header: status?.header };
 }
 
 /** Every release refuses a watch with a response that has a header, also to an anonymous client. */
-function clusterIdByWatch(client: EtcdClient, side: ClientSide): Promise<bigint> {
+function refusedWatch(client: EtcdClient, side: ClientSide): Promise<Uint8Array> {
   const text = `${client.endpoint} Watch/Watch: no response`;
   const unanswered = new SyncerError(sideCode('DEST_UNREACHABLE', side), text);
   let timer: NodeJS.Timeout | undefined;
-  return new Promise<bigint>((resolve, reject) => {
+  return new Promise<Uint8Array>((resolve, reject) => {
     timer = setTimeout(() => reject(unanswered), DEADLINE_MS);
     client
       .watchBytes(EMPTY_RANGE, MAX_WATCH_RESPONSE_BYTES, {
-        onMessage: message => resolve(clusterIdOf(message)),
+        onMessage: resolve,
         onEnd: error => reject(error ?? unanswered),
       })
       .catch(reject);

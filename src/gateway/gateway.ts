@@ -3,7 +3,7 @@ import { TlsSource } from '../base/tls/tls.ts';
 import { Condition } from '../base/util/condition.ts';
 import { startRepeating } from '../base/util/pause.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
-import { PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
+import { otherSide, PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
 import type { Context } from '../config/context.ts';
 import { CertificateWatch } from './certificate-watch.ts';
 import type { Forwarder, Target } from './forwarding/forwarder.ts';
@@ -68,6 +68,7 @@ export class Gateway implements AsyncDisposable {
           checkpointPrefix: config.checkpointPrefix,
           login: () => loginFor(OPTION_PREFIX[side], context),
           checkUrl: url => refuseOwnAddress(url, config.listenAddr),
+          isFollowed: id => this.#readers[otherSide(side)].isStandbyOf(id),
           route: () => this.#route,
           onChange: () => {
             this.#hasNews = true;

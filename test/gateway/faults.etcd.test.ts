@@ -1,6 +1,7 @@
 // @module-tag nightly
 
 import { writeFileSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
@@ -15,6 +16,8 @@ import { programs, REHEARSE, run, startPair, UNDO } from '../replication/rehears
 import { AS_READER, between, holdConnection, restore, WITH_READER } from './kit.ts';
 
 const DOWN = { endpoints: [`http://127.0.0.1:${await freePort()}`] };
+/** Long enough for the gateway to check a member again. */
+const PROBE_MS = 6_000;
 const AS_ROOT = ['--source-user=root:pw', '--dest-user=root:pw'];
 
 function untilInUse(gateway: GatewayProcess, urls: readonly string[]): Promise<void> {
@@ -157,6 +160,27 @@ test('a restored source is served again, and a rejected login stops no client', 
   await run(source, 'user delete reader');
   await gateway.untilStatusHas('SOURCE_UNAUTHORISED');
   expect(await gateway.reaches(source)).toBe(true);
+});
+
+test('without a login, a primary is served only until it restarts', async () => {
+  await using source = await EtcdCluster.start({ programs });
+  await run(source, ...WITH_READER);
+  source.ctlFlags = ['--user=root:pw'];
+  await using gateway = await GatewayProcess.start([...between(source, DOWN), ...AS_READER]);
+  await gateway.untilServing('source');
+  await run(source, 'user delete reader');
+  await gateway.untilStatusHas('SOURCE_UNAUTHORISED');
+  await sleep(PROBE_MS);
+  expect(await gateway.reaches(source)).toBe(true);
+
+  await source.members[0]?.stop('SIGKILL');
+  source.members[0]?.start();
+  await source.ready();
+  await gateway.untilServing(undefined);
+  await sleep(PROBE_MS);
+  expect((await gateway.status()).gateway.serving).toBeUndefined();
+  await run(source, 'user add reader:pw', 'user grant-role reader reader');
+  await gateway.untilServing('source');
 });
 
 test('the gateway is taken neither for a member, also through a proxy, nor for the service', async () => {

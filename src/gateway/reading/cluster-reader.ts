@@ -1,3 +1,4 @@
+import { startRepeating } from '../../base/util/pause.ts';
 import type { ClusterView } from '../../clusters/primary/decide.ts';
 import { chooseCluster, expectedId } from '../identify.ts';
 import type { Route } from '../route.ts';
@@ -5,6 +6,8 @@ import type { MemberStatus } from '../status.ts';
 import { MemberReader, type MemberReaderOptions, type Reading } from './member-reader.ts';
 import { discoverUrls, PathChoice } from './members.ts';
 
+/** The time between two polls of the records. If one is lost, the next is still within 0.5 s. */
+export const POLL_MS = 200;
 /** How long a starting gateway waits for an endpoint that does not respond at all. */
 const IDENTIFY_MS = 2_000;
 /** How long it waits for a cluster, even one that fails at once: the network may still be starting. */
@@ -13,7 +16,7 @@ const SLOW_START_MS = 15_000;
 /** How long a member may fail while another works. After an election, they recover one by one. */
 const EVICT_MS = 2_000;
 
-interface ClusterReaderOptions extends Omit<MemberReaderOptions, 'clusterId' | 'shouldPoll'> {
+interface ClusterReaderOptions extends Omit<MemberReaderOptions, 'clusterId'> {
   /** In order of preference. */
   readonly endpoints: readonly string[];
   readonly discovered: readonly string[];
@@ -25,13 +28,16 @@ export class ClusterReader implements AsyncDisposable {
   readonly #options: ClusterReaderOptions;
   readonly #paths = new PathChoice();
   readonly #startedMs = performance.now();
+  readonly #ticking: AsyncDisposable;
+  #polledId = 0n;
   #members: readonly MemberReader[];
   #inUse: readonly string[] = [];
 
   constructor(options: ClusterReaderOptions) {
     this.#options = options;
     const urls = new Set([...options.endpoints, ...options.discovered]);
-    this.#members = [...urls].map(url => this.#startReader(url));
+    this.#members = [...urls].map(url => this.#readerOf(url));
+    this.#ticking = startRepeating(async () => this.#tick(), POLL_MS);
   }
 
   /** undefined without a usable member. */
@@ -81,6 +87,12 @@ export class ClusterReader implements AsyncDisposable {
     }));
   }
 
+  /** False while no member can be read, even if `view` still has an earlier reading. */
+  isStandbyOf(clusterId: bigint): boolean {
+    if (!this.#healthy.some(({ error }) => error === undefined)) return false;
+    return this.view?.follows.some(({ source }) => source === clusterId) === true;
+  }
+
   /** Follows the member list, and chooses each member's path. */
   async update(): Promise<void> {
     const paths = this.#usable.flatMap(({ url, sinceMs, reading }) =>
@@ -93,22 +105,33 @@ export class ClusterReader implements AsyncDisposable {
     const before = new Map(this.#members.map(member => [member.url, member]));
     const found = discoverUrls(latest.advertised, endpoints, [...before.keys()]);
     const urls = new Set([...endpoints, ...found]);
-    this.#members = [...urls].map(url => before.get(url) ?? this.#startReader(url));
+    this.#members = [...urls].map(url => before.get(url) ?? this.#readerOf(url));
     await stop([...before.values()].filter(({ url }) => !urls.has(url)));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    await this.#ticking[Symbol.asyncDispose]();
     await stop(this.#members);
     this.#options.tls.close();
   }
 
-  #startReader(url: string): MemberReader {
-    return new MemberReader(url, {
-      ...this.#options,
-      clusterId: () => this.#clusterId,
-      shouldPoll: member =>
-        this.#expectsRecord && member === this.#healthy.find(each => each.canPoll),
-    });
+  #readerOf(url: string): MemberReader {
+    return new MemberReader(url, { ...this.#options, clusterId: () => this.#clusterId });
+  }
+
+  #tick(): void {
+    const polled = this.#expectsRecord ? this.#nextToPoll() : undefined;
+    for (const member of this.#members) member.tick(member === polled);
+  }
+
+  /** A member answers a poll from its own data, which may lag. So they take turns, each on its first free path. */
+  #nextToPoll(): MemberReader | undefined {
+    const idOf = (member?: MemberReader): bigint => member?.reading?.memberId ?? 0n;
+    const free = this.#healthy.filter(member => member.canPoll);
+    free.sort((a, b) => Number(idOf(a) - idOf(b)));
+    const next = free.find(member => idOf(member) > this.#polledId) ?? free[0];
+    this.#polledId = idOf(next);
+    return next;
   }
 
   /** A record is written at the cluster that becomes primary, or at one whose promotion is undone. */

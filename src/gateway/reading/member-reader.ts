@@ -2,7 +2,6 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { startRepeating } from '../../base/util/pause.ts';
 import { askEndpoint } from '../../clusters/ask-endpoint.ts';
 import { connectToMember } from '../../clusters/member-client.ts';
 import type { ClusterView, PairSide } from '../../clusters/primary/decide.ts';
@@ -16,8 +15,6 @@ import { toId } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
 import type { Advertised } from './members.ts';
 
-/** The pause between two polls of the records, which a member answers from its own data. */
-const POLL_MS = 250;
 /** The time between two full reads, which involve the leader, and so prove the member's health. */
 const READ_MS = 5_000;
 /** A promotion ends shortly after its record is written, so each poll is then a full read. */
@@ -27,6 +24,8 @@ const DEADLINE_MS = 3_000;
 /** A busy member is slow to hash a password, and a second attempt would only add to its load. */
 const LOGIN_MS = 20_000;
 const LOGIN_BACKOFF = { firstMs: 1_000, maxMs: LOGIN_RETRY_MS };
+/** Leaves time to correct a login. Without one, a cluster that becomes a mirror's standby looks unchanged. */
+export const UNCONFIRMED_MS = 60 * 60_000;
 const MAX_RECORDS = 1_000;
 const REFUSED_LOGIN = /_(UNAUTHORISED|PERMISSION)$|^CONFIG_FILE$/;
 
@@ -47,11 +46,12 @@ export interface MemberReaderOptions {
   readonly checkUrl: (url: string) => Promise<void>;
   /** The only cluster that may receive the login. */
   readonly clusterId: () => bigint | undefined;
-  readonly shouldPoll: (member: MemberReader) => boolean;
+  /** True if the other cluster can be read, and is this one's standby. */
+  readonly isFollowed: (clusterId: bigint) => boolean;
   readonly onChange: () => void;
 }
 
-/** Reads one endpoint in a loop of its own, so that it delays no other. */
+/** Reads one endpoint in the background, so that it delays no other. */
 export class MemberReader implements AsyncDisposable {
   readonly url: string;
   /** undefined while the endpoint does not respond. */
@@ -64,22 +64,21 @@ export class MemberReader implements AsyncDisposable {
   /** When `isHealthy` last changed. */
   sinceMs = performance.now();
   readonly #options: MemberReaderOptions;
-  readonly #loop: AsyncDisposable;
+  readonly #stopped = new AbortController();
+  #running: Promise<void> | undefined;
   #client: EtcdClient | undefined;
   #records: string | undefined;
   #changedMs = Number.NEGATIVE_INFINITY;
   #retryMs = 0;
   #wasAdmitted = false;
-  /** True if contact was lost after the last reading. The member may have returned as a standby. */
-  #wasAway = false;
+  /** When its role was last known. Cleared if contact is lost, since it may return as a standby. */
+  #confirmed: { readonly term: number | undefined; readonly atMs: number } | undefined;
   #isLoggedIn = false;
-  #busySinceMs: number | undefined;
   #refusals = { count: 0, untilMs: 0 };
 
   constructor(url: string, options: MemberReaderOptions) {
     this.url = url;
     this.#options = options;
-    this.#loop = startRepeating(signal => this.#tick(signal), POLL_MS);
   }
 
   get isUntried(): boolean {
@@ -94,30 +93,34 @@ export class MemberReader implements AsyncDisposable {
 
   /** True if the member has kept responding since it was read, but its reads now time out. */
   get isOverloaded(): boolean {
-    return this.reading !== undefined && !this.#wasAway && isDeadlineExceeded(this.error);
+    return (
+      this.reading !== undefined && this.#confirmed !== undefined && isDeadlineExceeded(this.error)
+    );
   }
 
-  /** False without a login, or while a request is so late that another member should be polled. */
   get canPoll(): boolean {
-    if (!this.#isLoggedIn) return false;
-    return this.#busySinceMs === undefined || performance.now() - this.#busySinceMs <= POLL_MS;
+    return this.#isLoggedIn && this.#running === undefined;
+  }
+
+  /** Starts the requests that are due, unless earlier ones are still in flight. */
+  tick(isPolled: boolean): void {
+    if (this.#running !== undefined || !(isPolled || this.#isDue)) return;
+    const { signal } = this.#stopped;
+    this.#running = orAborted(this.#step(isPolled, signal), signal)
+      .catch(error => this.#fail(toSyncerError(error)))
+      .finally(() => {
+        this.#running = undefined;
+      });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const stopped = this.#loop[Symbol.asyncDispose]();
+    this.#stopped.abort();
     this.#disconnect();
-    await stopped;
-  }
-
-  async #tick(signal: AbortSignal): Promise<void> {
-    if (!this.#isDue) return;
-    this.#busySinceMs = performance.now();
-    await orAborted(this.#step(signal), signal).catch(error => this.#fail(toSyncerError(error)));
-    this.#busySinceMs = undefined;
+    await this.#running;
   }
 
   get #isDue(): boolean {
-    if (this.#client !== undefined) return this.#isReadDue || this.#options.shouldPoll(this);
+    if (this.#client !== undefined) return this.#isReadDue(false);
     return this.#mayLogIn || performance.now() >= this.#retryMs;
   }
 
@@ -126,13 +129,12 @@ export class MemberReader implements AsyncDisposable {
     return isOwn && performance.now() >= this.#refusals.untilMs;
   }
 
-  async #step(signal: AbortSignal): Promise<void> {
+  async #step(isPolled: boolean, signal: AbortSignal): Promise<void> {
     this.#client ??= await this.#connect(signal);
     if (this.#client === undefined) return;
     const client = this.#isLoggedIn ? this.#client : await this.#logIn(this.#client);
-    if (this.#records === undefined || this.#options.shouldPoll(this))
-      await this.#pollRecords(client);
-    if (this.#isReadDue) await this.#read(client);
+    if (this.#records === undefined || isPolled) await this.#pollRecords(client);
+    if (this.#isReadDue(isPolled)) await this.#read(client);
   }
 
   /** Replaces the client by one with its token, and with the deadline for reads. */
@@ -152,15 +154,25 @@ export class MemberReader implements AsyncDisposable {
     const answer = await askEndpoint(this.url, { side, tls, signal, requiresLeader: isRefused });
     this.clusterId = answer.clusterId;
     if (this.reading?.view.clusterId !== this.clusterId) this.reading = undefined;
+    if (this.#refusals.count > 0) this.#checkRoleWithoutLogin(answer.clusterId, answer.term);
     if (this.#mayLogIn) {
       this.#wasAdmitted = true;
       const calls = { side, usesHttp2: true, waitsForLeader: true, deadlineMs: LOGIN_MS };
       return connectToMember(this.url, tls, { ...login(), ...calls });
     }
     // The gateway's own login is no reason to keep clients from a member that has a leader.
-    this.#setHealthy(isRefused && this.reading !== undefined);
+    this.#setHealthy(isRefused && this.reading !== undefined && this.#confirmed !== undefined);
     this.#retryMs = performance.now() + READ_MS;
     return undefined;
+  }
+
+  /** A cluster cannot become a replica's standby without a new term. */
+  #checkRoleWithoutLogin(clusterId: bigint, term: number): void {
+    const nowMs = performance.now();
+    if (this.#options.isFollowed(clusterId)) this.#confirmed = { term, atMs: nowMs };
+    if (this.#confirmed?.term === term && nowMs - this.#confirmed.atMs < UNCONFIRMED_MS) return;
+    this.#confirmed = undefined;
+    this.#setHealthy(false);
   }
 
   async #pollRecords(client: EtcdClient): Promise<void> {
@@ -176,12 +188,12 @@ export class MemberReader implements AsyncDisposable {
     this.#records = records;
   }
 
-  get #isReadDue(): boolean {
+  #isReadDue(isPolled: boolean): boolean {
     if (this.reading === undefined || this.error !== undefined) return true;
     const { view, startedMs } = this.reading;
     const nowMs = performance.now();
     if (startedMs < this.#changedMs || nowMs - startedMs >= READ_MS) return true;
-    const hasChanged = nowMs - this.#changedMs < AFTER_CHANGE_MS;
+    const hasChanged = isPolled && nowMs - this.#changedMs < AFTER_CHANGE_MS;
     return view.follows.some(({ state }) => hasChanged || state === 'promoting');
   }
 
@@ -199,7 +211,7 @@ export class MemberReader implements AsyncDisposable {
       .map(each => ({ clientUrls: each.clientURLs ?? [], peerUrls: each.peerURLs ?? [] }));
     this.reading = { view, startedMs, memberId: toId(header?.member_id), advertised };
     this.error = undefined;
-    this.#wasAway = false;
+    this.#confirmed = { term: view.term, atMs: startedMs };
     this.#refusals = { count: 0, untilMs: 0 };
     this.#setHealthy(true);
   }
@@ -221,7 +233,7 @@ export class MemberReader implements AsyncDisposable {
     } else if (!isElecting || this.#client === undefined) {
       if (this.#client === undefined || !isDeadlineExceeded(error)) {
         this.clusterId = undefined;
-        this.#wasAway = true;
+        this.#confirmed = undefined;
       }
       // This drops the token too. A restored member would wait forever for the raft index in it.
       this.#disconnect();
