@@ -68,6 +68,7 @@ async function rewriteChangedKeys(
   );
   const maxBytes = rooms.length === 0 ? 0 : Math.min(MAX_REWRITTEN_BYTES, ...rooms);
   let bytes = 0;
+  let isComplete = saved.compacted_revision === undefined;
   for await (const keys of changedKeys(saved)) {
     await inParallel(keys, IN_FLIGHT, async key => {
       signal.throwIfAborted();
@@ -75,7 +76,10 @@ async function rewriteChangedKeys(
       const [found] = (await promoted.range({ key: fromByteString(key) })).kvs;
       if (found === undefined || toNumber(found.mod_revision) > saved.revision) return;
       // Its holder may prove its claim by the mod revision. etcd's own locks use the create revision.
-      if (isLeaderKey({ key, lease: toBigInt(found.lease) })) return;
+      if (isLeaderKey({ key, lease: toBigInt(found.lease) })) {
+        isComplete = false;
+        return;
+      }
       bytes += REVISION_BYTES + key.length + (found.value?.length ?? 0);
       if (bytes > maxBytes) return;
       const txn = new Writer();
@@ -85,7 +89,7 @@ async function rewriteChangedKeys(
     });
     if (bytes > maxBytes) return false;
   }
-  return saved.compacted_revision === undefined;
+  return isComplete;
 }
 
 /** True if a watch from the old source's last revision gets every write since the failover. */

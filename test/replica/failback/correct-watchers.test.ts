@@ -38,10 +38,13 @@ test.each([
   ['svc/a', { quotaBytes: Number.POSITIVE_INFINITY }, 1],
   ['svc/a', { mod: 21 }, 0],
   ['/election/ab', {}, 1],
-  ['/service/pg/leader', {}, 0],
   [`${config.checkpointPrefix}a`, {}, 0],
 ])('%s with %o is rewritten %d times', async (key, primary, writes) => {
   expect(await correct(key, primary)).toEqual({ continues: true, writes });
+});
+
+test('a leader key is left alone, so its watchers need a restart', async () => {
+  expect(await correct('/service/pg/leader', {})).toEqual({ continues: false, writes: 0 });
 });
 
 test('nothing is written to a primary that is near its quota', async () => {
