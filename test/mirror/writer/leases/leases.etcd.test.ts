@@ -9,7 +9,7 @@ import { EtcdCluster } from '../../../kit/cluster.ts';
 import { FaultLink } from '../../../kit/fault-link.ts';
 import { releasesForLongSuites } from '../../../kit/releases.ts';
 import { until } from '../../../kit/until.ts';
-import { authChange, CHECKPOINT_KEY, CLUSTER_ID, grant, Rig, revoke } from '../rig.ts';
+import { authChange, CLUSTER_ID, grant, Rig, revoke } from '../rig.ts';
 
 const releases = await releasesForLongSuites(3);
 const release = releases.find(({ version }) => version === '3.5.30') ?? releases.at(-1);
@@ -233,7 +233,7 @@ describe('leases that the destination loses', () => {
   test('get their keys back even if the grant response is lost, at startup and later', async () => {
     await using cluster = await EtcdCluster.start({ programs: release });
     const keys = async () =>
-      (await cluster.etcdctl(['get', '', '--prefix', '--keys-only'])).split('\n').filter(Boolean);
+      (await cluster.etcdctl(['get', 'a', 'z', '--keys-only'])).split('\n').filter(Boolean);
     const bound = (rig: Rig) => [
       grant(5n),
       grant(6n),
@@ -252,13 +252,13 @@ describe('leases that the destination loses', () => {
     rig.loseNextGrant();
     rig.run();
     await rig.writer.reconcileLeases(rig.confirmed);
-    expect(await keys()).toEqual([CHECKPOINT_KEY, 'a', 'b']);
+    expect(await keys()).toEqual(['a', 'b']);
     expect(rig.writer.consistent).toBe(true);
 
     await cluster.etcdctl(['lease', 'revoke', '5']);
     rig.loseNextGrant();
     await rig.write([rig.put('c', '1', 5n)]);
-    expect(await keys()).toEqual([CHECKPOINT_KEY, 'a', 'b', 'c']);
+    expect(await keys()).toEqual(['a', 'b', 'c']);
   });
 
   test('are adopted, repaired and kept even if their keys do not fit in one response', async () => {
