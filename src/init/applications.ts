@@ -4,14 +4,14 @@ import { formatCount } from '../base/util/units.ts';
 import type { KeyGroup } from '../clusters/clients/leased-keys.ts';
 import type { ClientSurvey } from '../clusters/clients/survey.ts';
 import { mayBeSimple } from '../clusters/clients/tokens.ts';
+import { SUGGESTED_GRACE_SECONDS } from '../clusters/inherited-leases/grace.ts';
 import type { Config } from '../config/options.ts';
 import { quote } from '../etcd/wire/describe.ts';
 import type { Choice, Facts, Source } from './facts.ts';
 
 /* Decides what the source's applications need from the mode, and from a promotion. It does no I/O. */
 
-/** gRPC waits up to 120 s plus 20% of jitter before it reconnects, after an attempt of up to 20 s. */
-const GRACE = '180s';
+const GRACE = `${SUGGESTED_GRACE_SECONDS}s`;
 /** A mirror's promotion makes this many writes whatever its time limit. */
 const FEW_REVISIONS = 5_000;
 const MAX_LISTED = 3;
@@ -34,7 +34,7 @@ export function mirrorCosts({ contents, usage }: Source): string[] {
   ].filter(cost => cost !== false);
 }
 
-export function choosePromotion(facts: Facts, isReplica: boolean): Choice[] {
+export function choosePromotion(facts: Facts): Choice[] {
   const { contents, usage } = facts.source;
   if (contents?.isKubernetes || usage?.isKubernetes) {
     const reason =
@@ -50,8 +50,7 @@ export function choosePromotion(facts: Facts, isReplica: boolean): Choice[] {
   const isEmpty = contents?.hasKeys === false;
   return [
     ...(config.leaseGrace === 0 ? [] : chooseGrace(usage, config)),
-    // Without skip-compaction, keep-watches would do harm.
-    ...(given.skipCompaction === false ? [] : [chooseWatches(usage, isEmpty, isReplica)]),
+    ...(given.skipCompaction === false ? [] : [chooseWatches(usage, isEmpty)]),
   ];
 }
 
@@ -95,11 +94,7 @@ function gracePrefixes(
   return [...new Set(prefixes)].sort();
 }
 
-function chooseWatches(
-  { registrations }: ClientSurvey,
-  isEmpty: boolean,
-  isReplica: boolean,
-): Choice {
+function chooseWatches({ registrations }: ClientSurvey, isEmpty: boolean): Choice {
   if (registrations.length === 0 && !isEmpty) {
     const reason =
       'No registration was found, so a failover compacts, and watchers must list again. If yours do not, set skip-compaction.';
@@ -108,7 +103,7 @@ function chooseWatches(
   const later = isEmpty ? ' Remove this if Kubernetes will use the source.' : '';
   return {
     reason: `Watches continue through a failover, because many consumers of a registry never list again. One may keep a write that was lost.${later}`,
-    settings: { skipCompaction: true, ...(isReplica && { keepWatches: true }) },
+    settings: { skipCompaction: true },
   };
 }
 

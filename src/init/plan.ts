@@ -43,7 +43,7 @@ export function plan(facts: Facts): Plan {
     mode: isReplica ? 'replica' : 'mirror',
   };
   const main = [{ reason, settings }, ...SIDES.map(side => describeCluster(side, facts))];
-  const promotion = choosePromotion(facts, isReplica);
+  const promotion = choosePromotion(facts);
   const choices = [
     ...main,
     ...promotion,

@@ -50,7 +50,7 @@ test('a resumed grace is never longer than the original one', () => {
 
 test('only a dry run without a grace suggests one, and not after a short outage', () => {
   const request = { dryRun: true, leaseGrace: 0 };
-  expect(suggestGrace(request, 90_000).join()).toContain('--lease-grace=150');
+  expect(suggestGrace(request, 90_000).join()).toContain('--lease-grace=180');
   expect(suggestGrace(request, 2_000)).toEqual([]);
   expect(suggestGrace({ ...request, leaseGrace: 30 })).toEqual([]);
   expect(suggestGrace({ ...request, dryRun: false })).toEqual([]);

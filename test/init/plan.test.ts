@@ -289,7 +289,7 @@ describe("the source's applications", () => {
   };
   const [PROVIDER, LOCK] = ['/shop/services/cart/1', '/shop/jobs/ab'];
   const GRACE = { 'lease-grace': '180s', 'leases-in-background': true };
-  const WATCHES = { 'skip-compaction': true, 'keep-watches': true };
+  const WATCHES = { 'skip-compaction': true };
   const optionsOf = (each: Case): object =>
     Object.fromEntries(
       Object.entries(fileOf(each)).filter(([key]) => /^(lease|skip|keep)/.test(key)),
@@ -324,7 +324,6 @@ describe("the source's applications", () => {
   ])('get a mirror, and a note of its cost: %s', (reason, rest) => {
     const each = { ...rest, source: using(PROVIDER, LOCK) };
     expect(plan(factsOf(each)).summary[0]).toMatch(new RegExp(`^Mirror.*${reason}.*two holders`));
-    expect(optionsOf(each)).not.toHaveProperty('keep-watches');
   });
 
   test('an option that is turned off takes its companions with it', () => {

@@ -137,7 +137,7 @@ longTest(
     const plan = await command([...FAIL_OVER, '--standby-only', '--dry-run']);
     expect(plan).toContain(`${providers.leaseOf(0)} (TTL 600 s, "svc/0")`);
     expect(plan).toContain(`etcdctl --endpoints=${standby.endpoints} lease revoke LEASE`);
-    expect(plan).toContain('--lease-grace=150');
+    expect(plan).toContain('--lease-grace=180');
     syncer.start();
     await untilTtlsStored(pair);
     await syncer.kill();

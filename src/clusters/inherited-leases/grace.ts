@@ -6,8 +6,8 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Renewer, renewOnce } from './renewer.ts';
 import type { LeaseReport } from './report.ts';
 
-/** gRPC waits up to 120 s between attempts to connect, plus a fifth as jitter. */
-const SUGGESTED_SECONDS = 150;
+/** gRPC waits up to 120 s plus 20% of jitter before it reconnects, after an attempt of up to 20 s. */
+export const SUGGESTED_GRACE_SECONDS = 180;
 /** After this long, gRPC's delay exceeds the 10 s that many registrations last. */
 const LONG_OUTAGE_MS = 15_000;
 const POLL_MS = 250;
@@ -46,7 +46,7 @@ export function suggestGrace(
 ): string[] {
   if (!dryRun || leaseGrace > 0 || outageMs < LONG_OUTAGE_MS) return [];
   return [
-    `after a long outage, clients may take longer to reconnect than their leases last: to keep their registrations, add --lease-grace=${SUGGESTED_SECONDS}, and name the registry's keys with --lease-grace-prefix so that locks still expire`,
+    `after a long outage, clients may take longer to reconnect than their leases last: to keep their registrations, add --lease-grace=${SUGGESTED_GRACE_SECONDS}, and name the registry's keys with --lease-grace-prefix so that locks still expire`,
   ];
 }
 
