@@ -17,3 +17,8 @@ export function servicesUnder(dir: string): Record<string, string> {
 
 /** Keeps the services of concurrent tests, and the developer's own, from finding each other. */
 export const NO_LOCAL_SERVICES = servicesUnder('/nonexistent');
+
+/** The host's extra CAs must not decide a test, and reading them would slow down every start. */
+export function programEnvironment(added: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
+  return { ...process.env, NODE_EXTRA_CA_CERTS: undefined, ...NO_LOCAL_SERVICES, ...added };
+}

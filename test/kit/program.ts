@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { killOnExit } from './at-end.ts';
-import { MAIN, NO_LOCAL_SERVICES } from './main-file.ts';
+import { MAIN, programEnvironment } from './main-file.ts';
 import type { SyncerOptions } from './syncer.ts';
 
 /** How the program is started. The defaults are this checkout and this Node.js. */
@@ -27,7 +27,7 @@ export class Program {
     const [program = '', ...rest] = [...launcher, node, main, ...args];
     const child = spawn(program, rest, {
       stdio: ['ignore', 'pipe', 'pipe'],
-      env: { ...process.env, ...NO_LOCAL_SERVICES, ...env },
+      env: programEnvironment(env),
     });
     this.#child = child;
     killOnExit(child);

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Status } from '../../src/server/status/status.ts';
 import { killOnExit } from './at-end.ts';
 import { advertisedUrls, LOOPBACK, type Machine } from './machine.ts';
-import { mainFile, NO_LOCAL_SERVICES } from './main-file.ts';
+import { mainFile, programEnvironment } from './main-file.ts';
 import { pollMs } from './until.ts';
 
 const FETCH_TIMEOUT_MS = 60_000;
@@ -124,7 +124,7 @@ export class Syncer {
         ...this.#args.filter(arg => !replaced.has(flagName(arg))),
         ...extraArgs,
       ],
-      { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...NO_LOCAL_SERVICES, ...env } },
+      { stdio: ['ignore', 'pipe', 'pipe'], env: programEnvironment(env) },
     );
     killOnExit(child);
     this.#child = child;

@@ -17,7 +17,7 @@ import { text } from 'node:stream/consumers';
 import { killOnExit } from '../kit/at-end.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { onLoopback } from '../kit/cluster.ts';
-import { MAIN, NO_LOCAL_SERVICES } from '../kit/main-file.ts';
+import { MAIN, programEnvironment } from '../kit/main-file.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
@@ -300,7 +300,7 @@ export class Sample implements AsyncDisposable {
   ): Promise<CommandResult> {
     const child = spawn(process.execPath, [this.#program, ...args], {
       cwd: this.dir,
-      env: { ...process.env, ...NO_LOCAL_SERVICES },
+      env: programEnvironment(),
       stdio: ['ignore', 'pipe', 'pipe'],
     });
     killOnExit(child);
