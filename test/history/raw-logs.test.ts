@@ -6,6 +6,24 @@ import { fileName, WalImage } from '../etcd/wal/image.ts';
 import { Folder } from '../storage/snapshot/file.ts';
 import { compact, put, Recording } from './recording.ts';
 
+const NO_FACTS = { min_lease_ttl: 0, eras: [], readings: [] };
+
+function restoredLog(requests: readonly Uint8Array[]) {
+  const entries = requests.map((data, i) => ({ type: 0 as const, term: 2, index: i + 1, data }));
+  return {
+    path: 'wal',
+    clusterId: 1n,
+    memberId: 1n,
+    baseIndex: 0,
+    lastIndex: entries.length,
+    commit: entries.length,
+    isRestored: true,
+    async *entries() {
+      yield entries;
+    },
+  };
+}
+
 /** Returns the indexes that a replay gets, followed by the error that ends it. */
 async function read(folder: Folder, backup?: string): Promise<(number | string)[]> {
   const found: (number | string)[] = [];
@@ -53,25 +71,24 @@ test("a restored cluster's backup must reach its last compaction", async () => {
   await recording.append([put('a')]);
   await recording.close();
   const { out: path } = await recording.restore({ kind: 'index', at: 1 });
-  const open = (bump: number, ...requests: Uint8Array[]) => {
-    const entries = requests.map((data, i) => ({ type: 0 as const, term: 2, index: i + 1, data }));
-    const log = {
-      path: 'wal',
-      clusterId: 1n,
-      memberId: 1n,
-      baseIndex: 0,
-      lastIndex: entries.length,
-      commit: entries.length,
-      isRestored: true,
-      async *entries() {
-        yield entries;
-      },
-    };
-    return rawTimeline(log, { path, bump }, { min_lease_ttl: 0, eras: [], readings: [] });
-  };
+  const open = (bump: number, ...requests: Uint8Array[]) =>
+    rawTimeline(restoredLog(requests), { path, bump }, NO_FACTS);
   await expect(open(0, put('b'), compact(1_003))).rejects.toThrow('reaches at most 3');
   expect((await open(1_000, put('b'), compact(1_003))).start.revision).toBe(1_002);
   expect((await open(0, put('b'), compact(1_003), compact(3))).start.revision).toBe(2);
+});
+
+test("a restored cluster's backup is not taken for its own because of a similar put", async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a', 'x')]);
+  await recording.close();
+  const { out: path } = await recording.restore({ kind: 'index', at: 1 });
+  const assumptionAfter = async (data: Uint8Array) => {
+    const log = { ...restoredLog([data]), memberId: undefined };
+    return (await rawTimeline(log, { path }, NO_FACTS)).assumption;
+  };
+  expect(await assumptionAfter(put('a', 'x'))).toBeUndefined();
+  expect(await assumptionAfter(put('ab', 'xy'))).toContain('was restored from');
 });
 
 test('the backup selects the part of a WAL before or after a missing file', async () => {

@@ -1,7 +1,14 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { fromByteString } from '../../base/model/bytes.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
 import { decodeConfChange } from '../../etcd/wire/conf-change.ts';
-import { EntryType, type PutRequest, type Request } from '../../etcd/wire/types.ts';
+import {
+  type Entry,
+  EntryType,
+  type PutRequest,
+  type Request,
+  type RequestOp,
+} from '../../etcd/wire/types.ts';
+import { bothBranches, walkTxn } from '../../etcd/wire/walk-txn.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { payloadOf } from '../request.ts';
 import type { Base } from '../store/layout.ts';
@@ -137,7 +144,7 @@ async function findMismatch(snapshot: SnapshotFile, log: RawLog): Promise<string
   if (index < log.baseIndex)
     return `the backup ends at entry ${index}, and the log begins after entry ${log.baseIndex}`;
   // A restored cluster has its predecessor's IDs, and counts entries and terms from 1 again.
-  let unseen = log.isRestored ? await lastPut(snapshot) : [];
+  let unseen = log.isRestored ? await lastPut(snapshot) : undefined;
   let hasMember = log.memberId === undefined || membership.members.has(log.memberId);
   let lastIndex = log.baseIndex;
   for await (const entries of log.entries(log.baseIndex)) {
@@ -145,26 +152,38 @@ async function findMismatch(snapshot: SnapshotFile, log: RawLog): Promise<string
       lastIndex = entry.index;
       if (entry.index === index && term !== 0 && entry.term !== term)
         return `entry ${index} has term ${term} in the backup, and ${entry.term} in the log`;
-      if (entry.index <= index)
-        unseen = unseen.filter(bytes => !Buffer.from(entry.data).includes(bytes));
-      else if (entry.type === EntryType.ConfChange)
+      if (unseen && entry.index <= index && mayPut(entry, unseen)) unseen = undefined;
+      if (entry.index > index && entry.type === EntryType.ConfChange)
         hasMember ||= decodeConfChange(entry.data).nodeId === log.memberId;
     }
     if (hasMember && lastIndex >= index) break;
   }
   if (!hasMember) return 'the backup is of another cluster';
   if (index > lastIndex) return `the backup is at entry ${index}, and the log ends at ${lastIndex}`;
-  return unseen.length > 0
-    ? 'the backup has no write from after the cluster was restored'
-    : undefined;
+  return unseen && 'the backup has no write from after the cluster was restored';
 }
 
-/** Returns the key and the value of the newest put in a snapshot. */
-async function lastPut(snapshot: SnapshotFile): Promise<readonly Buffer[]> {
+interface Put {
+  readonly key: ByteString;
+  readonly value: Buffer;
+}
+
+async function lastPut(snapshot: SnapshotFile): Promise<Put | undefined> {
   for await (const rows of snapshot.rows('descending'))
     for (const { key, record } of rows)
-      if (record !== undefined) return [fromByteString(key), Buffer.from(record.value)];
-  return [];
+      if (record !== undefined) return { key, value: Buffer.from(record.value) };
+  return undefined;
+}
+
+/** Without a replay, either branch of a transaction may have run. */
+function mayPut(entry: Entry, { key, value }: Put): boolean {
+  const payload = payloadOf(entry);
+  if (payload?.kind !== 'v3') return false;
+  const ops: (Request | RequestOp)[] = [payload.request];
+  if (payload.request.kind === 'txn') walkTxn(payload.request, bothBranches, op => ops.push(op));
+  return ops.some(
+    op => op.kind === 'put' && op.key === key && (op.ignoreValue || value.equals(op.value)),
+  );
 }
 
 /** True if the snapshot was taken after the log's end, and so not before its beginning. */
