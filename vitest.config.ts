@@ -97,13 +97,14 @@ export default defineConfig({
           globalSetup: ['test/kit/in-memory.ts', 'test/kit/servers.setup.ts'],
           sequence: { groupOrder: 1 },
           // These files mostly wait for real servers, so more run at once than there are cores.
-          maxWorkers: 6,
+          // Still more would starve them beyond etcd's own timeouts.
+          maxWorkers: 4,
           isolate: false,
-          maxConcurrency: 3,
+          maxConcurrency: 2,
           testTimeout: 240_000,
           hookTimeout: 120_000,
           expect: EXPECT,
-          // Thirty processes share a few cores. The report names each test that needed its retry.
+          // Many processes share a few cores. The report names each test that needed its retry.
           retry: process.env.CI === undefined ? 0 : 1,
         },
       },

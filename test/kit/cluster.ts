@@ -343,7 +343,8 @@ export class EtcdCluster {
   ): Promise<string> {
     const promise = run(
       this.programs.etcdctl,
-      [`--endpoints=${endpoints.join(',')}`, ...this.ctlFlags, ...args],
+      // The login counts as dialing, for which the default is only 2 s.
+      [`--endpoints=${endpoints.join(',')}`, '--dial-timeout=5s', ...this.ctlFlags, ...args],
       { env: cleanEnvironment(), maxBuffer: 64 * 1024 * 1024 },
     );
     if (input !== undefined) promise.child.stdin?.end(input);

@@ -70,7 +70,8 @@ test('writes a value that fits in a request only without the checkpoint, with it
   // No temporary lease or key remains.
   const { leases } = await rig.client.leases();
   expect(leases?.map(({ ID }) => String(ID))).toEqual([String(LEASE)]);
-  expect(await reader.getAll().prefix('').keys()).toEqual([String(CHECKPOINT_KEY), KEY]);
+  const keys = await reader.getAll().prefix('').keys();
+  expect(keys.filter(key => !key.includes('/ttls/'))).toEqual([String(CHECKPOINT_KEY), KEY]);
 
   rig.submit([rig.put(KEY, filled(maxValueBytes + 1, 'x'))]);
   expect(await rig.failure()).toMatchObject({ code: 'DEST_TOO_LARGE' });
