@@ -71,7 +71,7 @@ export const PROMOTION_OPTIONS = {
   },
   bumpLimit: {
     ...SECONDS,
-    help: `maximum time that raising the revision may delay clients, as estimated before replication ends (default: ${BUMP_LIMIT_SECONDS}s, or ${EXPLICIT_BUMP_LIMIT_SECONDS}s with --bump-revision); 0 = do not raise it`,
+    help: `maximum time that raising the revision or the raft index may delay clients, as estimated before replication ends (default: ${BUMP_LIMIT_SECONDS}s, or ${EXPLICIT_BUMP_LIMIT_SECONDS}s with --bump-revision); 0 = do not raise it`,
     appliesTo: APPLIES.mirror,
   },
   fenceCommand: {
