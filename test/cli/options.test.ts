@@ -87,6 +87,14 @@ test('a command ignores the flags of other commands with a warning, and omits th
   expect(flagsIn((await execute(add, 'check', '--help-all')).stdout)).not.toContain('join');
 });
 
+test("a command keeps its own flag that has the name of another command's option", async () => {
+  const action = vi.fn();
+  const add = (parent: Command) =>
+    addOptions(parent.command('check').option('--bump-revision <n>'), 'check').action(action);
+  expect((await execute(add, 'check', '--bump-revision=5')).stderr).toBe('');
+  expect(action.mock.lastCall?.[0]).toEqual({ bumpRevision: '5' });
+});
+
 const ADD_COMMANDS = await Promise.all(Object.values(COMMANDS).map(load => load()));
 const WITHOUT_SETTINGS = ['explain', 'version', 'completion', 'snapshot inspect'];
 const REQUIRED_WORDS: Readonly<Record<string, readonly string[]>> = {

@@ -42,15 +42,18 @@ export function acceptOptions(commander: Commander): Commander {
 type IsUsed = (option: Option) => boolean;
 
 function addTable(commander: Commander, isUsed: IsUsed): void {
-  for (const [name, option, heading] of optionsByHeading()) {
-    // A command's own flag of the same name, such as the --prefix of `undo`, takes precedence.
-    if (commander.options.some(({ long }) => long === `--${option.flag}`)) continue;
+  // A command's own flag of the same name, such as the --prefix of `undo`, takes precedence.
+  const added = optionsByHeading().filter(
+    ([, { flag }]) => !commander.options.some(({ long }) => long === `--${flag}`),
+  );
+  for (const [name, option, heading] of added) {
     for (const flag of namesOf(option)) {
       const flagOption = toCommanderOption(name, option, flag);
       commander.addOption(flagOption.helpGroup(`${heading}:`).hideHelp(!isUsed(option)));
     }
   }
-  commander.hook('preAction', () => dropUnusedFlags(commander, isUsed));
+  const unused = added.flatMap(([name, option]) => (isUsed(option) ? [] : name));
+  commander.hook('preAction', () => dropFlags(commander, unused));
 }
 
 function toCommanderOption(name: OptionName, option: Option, flag: string): CommanderOption {
@@ -66,13 +69,11 @@ function toCommanderOption(name: OptionName, option: Option, flag: string): Comm
   return result;
 }
 
-function dropUnusedFlags(commander: Commander, isUsed: IsUsed): void {
-  const unused = optionsByHeading().filter(
-    ([name, option]) => !isUsed(option) && commander.getOptionValue(name) !== undefined,
-  );
-  if (unused.length === 0) return;
-  for (const [name] of unused) commander.setOptionValue(name, undefined);
-  const flags = unused.map(([, { flag }]) => `--${flag}`).join(', ');
+function dropFlags(commander: Commander, names: readonly OptionName[]): void {
+  const given = names.filter(name => commander.getOptionValue(name) !== undefined);
+  if (given.length === 0) return;
+  for (const name of given) commander.setOptionValue(name, undefined);
+  const flags = given.map(name => `--${OPTIONS[name].flag}`).join(', ');
   commander.configureOutput().writeErr?.(`warning: this command ignores ${flags}\n`);
 }
 
