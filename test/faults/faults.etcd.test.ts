@@ -41,10 +41,9 @@ test('under faults, readers see only states that the source had, one instance wr
     );
   }
   expect(faultsFound(results)).toEqual([]);
-  // How much a single round sees depends on the machine's speed.
   for (const { reader, answered } of results) {
-    expect(answered).toBeGreaterThan(0);
-    expect(reader?.states).toBeGreaterThan(1);
+    expect(answered).toBeGreaterThan(50);
+    expect(reader?.states).toBeGreaterThan(3);
   }
   expect(history.revisions).toBeGreaterThan(50);
   expect(await foreignWriteSeen(rig, history)).toBe(true);

@@ -103,7 +103,7 @@ export class Reader {
         const { kvs, header } = await within(READ_MS, this.#client.kv.range(ALL));
         this.#reads += 1;
         const marks = kvs
-          .filter(({ key }) => isSyncerKey(key))
+          .filter(({ key }) => isSyncerKey(key) && !key.includes('/ttls/'))
           .map(({ value }) => value.toString());
         for (const text of marks) this.#noteCheckpoint(JSON.parse(text));
         const isPartial = marks.some(text => /"seeding":|"parts_done":[1-9]/.test(text));
