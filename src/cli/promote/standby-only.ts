@@ -1,5 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
+import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
@@ -53,7 +54,15 @@ export function fromStandby(
       printer.show(status);
       const clients = await findClients(context, status, signal);
       const named = withRestarts(status, { request, mirror: promotion.mirror }, clients);
-      return statusToReport(withFlags(named, optionFlags(request)), {}, request.dryRun);
+      const warnings = named.warnings.map(warning => ({
+        ...warning,
+        text: completeEtcdctl(warning.text, context.config, false),
+      }));
+      return statusToReport(
+        withFlags({ ...named, warnings }, optionFlags(request)),
+        {},
+        request.dryRun,
+      );
     },
   };
 }
