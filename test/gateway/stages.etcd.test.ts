@@ -140,7 +140,10 @@ describe.each([
     await syncer.kill('SIGTERM');
     await restore(source, 'restored');
     await stage('the primary is restored with a new ID', 'none', 'none');
-    await operate(mode === 'mirror' ? 'resync' : `adopt --overwrite=${idOfB} --yes`, pair.argsOf());
+    await operate(
+      mode === 'mirror' ? 'resync' : `adopt --overwrite=${idOfB} --force --yes`,
+      pair.argsOf(),
+    );
     await pair.replicate();
     await stage('the standby follows the restored primary', 'a', 'a');
 

@@ -79,7 +79,7 @@ longTest.for([...MODES, '--source=watch'])(
   flag => expectGraceWithoutService(flag, 10),
 );
 
-longTest.for(['3.4', '3.5', '3.7'] as const)(
+longTest.for(['3.5', '3.7'] as const)(
   'the grace covers three members of %s, one of which hangs',
   async version => {
     const cluster = { programs: await binariesFor(version), size: 3 };

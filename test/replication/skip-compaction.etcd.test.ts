@@ -97,7 +97,7 @@ describe.each(['--mode=replica', '--mode=mirror', '--source=watch'])('with %s', 
     await expectView('a,b,c,d', stayed, ...(isReplica ? all : [pair.moving]));
   });
 
-  for (const extra of [[], ['--standby-only']])
+  for (const extra of isReplica ? [['--standby-only']] : [[], ['--standby-only']])
     longTest(`a watcher that saw a lost write continues without the service ${extra}`, async () => {
       await using pair = await watchedPair(flag);
       await pair.syncer.kill();

@@ -133,7 +133,8 @@ for (const [flag, expected] of [
     await rm(syncer.dataDir, { recursive: true });
     const token = await logIn(source, 300);
     await source.members[0]?.stop('SIGKILL');
-    expect(await promote(pair, STANDBY_ONLY)).toBe(expected);
+    const peers = flag === REPLICA ? [`--standby-peers=${standby.members[0]?.peerUrl}`] : [];
+    expect(await promote(pair, [...STANDBY_ONLY, ...peers])).toBe(expected);
     await expectRejected(standby, token);
   });
 }
