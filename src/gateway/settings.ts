@@ -45,7 +45,7 @@ export function endpointsOf(config: Config): BySide<readonly string[]> {
   };
 }
 
-/** Reads the password anew. A replica's standby has the source's users. */
+/** Reads the password again. A replica's standby has the source's users. */
 export function loginFor(side: Side, { config, environment }: Context): TokenOptions {
   const usesSource =
     config.mode === 'replica' && (side === 'source' || config.destUser === undefined);

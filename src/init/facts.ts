@@ -33,7 +33,7 @@ export interface Source extends Cluster {
 }
 
 export interface Destination extends Cluster {
-  /** Describes keys that are in the way, and did not come from this source. */
+  /** Describes blocking keys that did not come from this source. */
   readonly foreignKeys?: string | undefined;
   readonly maxTxnOps?: number;
   readonly maxRequestBytes?: number | undefined;

@@ -133,7 +133,7 @@ test('a member that rejects the login keeps its clients, and another is polled',
   expect(reader.inUse).toEqual(ENDPOINTS);
 });
 
-test('a cluster that returns too slow to be read is not judged by its old reading', async () => {
+test('a cluster that returns too slow to be read is not served on its old reading', async () => {
   await using reader = await startReader();
   for (const failure of [new SyncerError('DEST_UNREACHABLE', 'reset'), TIMEOUT]) {
     for (const url of ENDPOINTS) failures.set(url, failure);

@@ -43,7 +43,7 @@ export function isLockKey(key: ByteString, lease: bigint): boolean {
   return key.endsWith(`/${lease.toString(16)}`);
 }
 
-/** Judges by the name alone. See `LeaseUses.leaders`. */
+/** Decides by the name alone. See `LeaseUses.leaders`. */
 export function isLeaderKey(key: LeasedKey): boolean {
   return useOf(key).list === 'leaders';
 }
