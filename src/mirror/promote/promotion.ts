@@ -1,5 +1,4 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
@@ -7,42 +6,36 @@ import type { Checkpoint, OpenedCheckpoint } from '../../checkpoint/types.ts';
 import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
-import {
-  type PromotionIssue,
-  type PromotionRequest,
-  type PromotionStatus,
-  type StepProgress,
-  stepProgress,
+import type {
+  PromotionIssue,
+  PromotionRequest,
+  PromotionStatus,
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
 import type { State } from '../../storage/state/state.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import { recordRehearsal } from '../rehearsal/record.ts';
-import type { RetireResult } from '../source/stream.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
 import { announcePrimary } from './announce-primary.ts';
 import { retryHeldAuth } from './held-auth.ts';
-import { isNearQuota } from './kept-history.ts';
+import { Preparation } from './preparation.ts';
 import { leasesCutShort, PromotionLeases, raisedLeases } from './promotion-leases.ts';
 import type { PromotionOptions } from './promotion-options.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { positionsOf } from './promotion-positions.ts';
 import { newRecord, PromotionRecordStore } from './promotion-record-store.ts';
-import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
-import { raiseIndex } from './raise-index.ts';
 import { PromotionReadiness } from './readiness.ts';
 import { keepLearner, startRetiring } from './retire-source.ts';
-import { revisionTarget } from './revisions.ts';
 import { settlePromoted } from './settle-promoted.ts';
 import { SideChecks } from './side-checks.ts';
+import { StepTracker } from './step-tracker.ts';
 import { outcomeForClients } from './verdict.ts';
 import { grantWitness } from './witness.ts';
 
 /*
- * Promotion in mirror mode. Read this file, then readiness.ts.
+ * Promotion in mirror mode. Read this file, then readiness.ts and preparation.ts.
  *
  * A promotion checks that it is safe, stops replication, and writes the promotion record into the
  * checkpoint. That is the point of no return. It then raises the destination's revision above the
@@ -72,11 +65,10 @@ export class MirrorPromotion {
   readonly #options: PromotionOptions;
   readonly #readiness: PromotionReadiness;
   readonly #checks: SideChecks;
+  readonly #steps: StepTracker;
+  readonly #preparation: Preparation;
   readonly #startedMs = performance.now();
   readonly #cancelled = new AbortController();
-  #step: PromotionStep = 'asking the source';
-  #stepStartedMs = 0;
-  #progress: StepProgress | undefined;
   /** The checkpoint, once it contains the promotion record (`opening`). */
   #recorded: Checkpoint | undefined;
   /** Set once the promotion record is being written. Once committed, it cannot be undone. */
@@ -113,11 +105,19 @@ export class MirrorPromotion {
       diverged: options.diverged,
     });
     this.#readiness.record({ hasRevisions: hasRevisions(context.config.source) });
+    this.#steps = new StepTracker(context.logger, options.request.dryRun);
+    this.#preparation = new Preparation(context, {
+      request: options.request,
+      clusterId: options.clusterId,
+      readiness: this.#readiness,
+      steps: this.#steps,
+      retry: this.#retry.bind(this),
+    });
   }
 
   /** The phase to report for the process. If undefined, the phase of replication applies. */
   get phase(): Phase | undefined {
-    if (this.#step === 'refused' || this.request.dryRun) return undefined;
+    if (this.#steps.current === 'refused' || this.request.dryRun) return undefined;
     if (this.request.rehearsal) return this.isFinished ? undefined : 'promoting';
     return this.#recorded?.opening?.openMs === undefined ? 'promoting' : 'promoted';
   }
@@ -136,7 +136,7 @@ export class MirrorPromotion {
   get isFinished(): boolean {
     // No process resumes a rehearsal that has failed.
     const hasFailed = this.request.rehearsal === true && this.#error !== undefined;
-    return this.#step === 'done' || this.#step === 'refused' || hasFailed;
+    return this.#steps.current === 'done' || this.#steps.current === 'refused' || hasFailed;
   }
 
   get keepsHistory(): boolean {
@@ -159,8 +159,8 @@ export class MirrorPromotion {
       opening === undefined ? evaluated : { ...evaluated, ready: true, hindrances: [] };
     const error = this.#error;
     return {
-      step: this.#step,
-      progress: this.#progress,
+      step: this.#steps.current,
+      progress: this.#steps.progress,
       dry_run: this.request.dryRun,
       rehearsal: this.request.rehearsal || undefined,
       cluster_id: clusterId.toString(16),
@@ -207,7 +207,7 @@ export class MirrorPromotion {
     const text = `interrupted while writing the promotion record, which may or may not exist now (${error.message}): run the same command again`;
     const isUnknown = this.#isRecording && !this.isRecorded;
     this.#error = isUnknown ? new SyncerError('INTERRUPTED', text) : error;
-    if (!this.isRecorded) this.#step = 'refused';
+    if (!this.isRecorded) this.#steps.refuse();
   }
 
   /**
@@ -237,8 +237,8 @@ export class MirrorPromotion {
       if (this.keepsHistory) await this.#checks.readHistory(replication, signal);
       await this.#checks.settled();
       await this.#readiness.readLockKeys(replication);
-      await this.#raiseIndex(replication, signal);
-      this.#enter('done');
+      await this.#preparation.raiseIndex(replication, signal);
+      this.#steps.enter('done');
       return;
     }
     this.#readiness.requireReady();
@@ -269,7 +269,7 @@ export class MirrorPromotion {
     });
     await this.#readiness.readRevision(replication.destination.client, signal);
     if (this.request.dryRun) {
-      this.#enter('done');
+      this.#steps.enter('done');
       return;
     }
     const { confirmed } = replication.storage.state;
@@ -296,7 +296,7 @@ export class MirrorPromotion {
     if (promoted?.openMs === undefined)
       throw new SyncerError('INTERNAL', 'the destination is not open to clients yet');
     if (!promoted.areLeasesSettled) {
-      this.#enter('settling leases');
+      this.#steps.enter('settling leases');
       const scope = this.#leaseScope(this.#recorded);
       this.#recorded = await settlePromoted({
         client,
@@ -318,7 +318,7 @@ export class MirrorPromotion {
       });
     }
     await this.#checks.settled();
-    this.#enter('done');
+    this.#steps.enter('done');
   }
 
   /** Leases are not settled, since their owners stay at the source. */
@@ -333,7 +333,7 @@ export class MirrorPromotion {
     });
     await keep();
     await this.#checks.settled();
-    this.#enter('done');
+    this.#steps.enter('done');
   }
 
   #store(client: EtcdClient): PromotionRecordStore {
@@ -349,9 +349,9 @@ export class MirrorPromotion {
   async #assess(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
     const limitMs = request.dryRun ? DRY_RUN_DRAIN_MS : Number.POSITIVE_INFINITY;
-    this.#enter('asking the source');
+    this.#steps.enter('asking the source');
     const barrier = await this.#readiness.query(replication, signal);
-    this.#enter('draining');
+    this.#steps.enter('draining');
     const { client } = replication.destination;
     const rehearsal = request.dryRun ? await this.#options.inspectRehearsal?.(signal) : undefined;
     if (rehearsal?.blocker !== undefined) throw rehearsal.blocker;
@@ -368,23 +368,11 @@ export class MirrorPromotion {
       leasesCutShort: leasesCutShort(replication, request, scope),
     });
     if (request.check) {
-      this.#enter('checking');
+      this.#steps.enter('checking');
       this.#readiness.record({ differences: await this.#options.compare(signal) });
     }
     if (!request.dryRun && !this.#readiness.evaluate().ready) return;
-    this.#enter('measuring');
-    const revisions = this.#revisions(replication, signal);
-    const { leasesRaised } = this.#readiness.facts;
-    // Skip the estimate if the revision will not be raised anyway, because clients are waiting.
-    const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#context.config.source);
-    // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
-    if (request.bumpMargin !== undefined || mayRaise) {
-      const target = revisionTarget(this.#readiness.facts, request);
-      const work = await revisions.estimateFor(request, target, this.#context.logger);
-      this.#readiness.record({ work });
-    }
-    if (!request.dryRun || leasesRaised === 0) return;
-    this.#readiness.record({ rates: await revisions.measure(leasesRaised) });
+    await this.#preparation.estimate(replication, signal);
   }
 
   /**
@@ -393,7 +381,7 @@ export class MirrorPromotion {
    */
   async #endReplication(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { request } = this;
-    this.#enter('ending replication');
+    this.#steps.enter('ending replication');
     const { writer } = replication.destination;
     await orAborted(replication.freeze(), signal);
     this.#readiness.sample(replication);
@@ -460,7 +448,7 @@ export class MirrorPromotion {
       retry: (what, attempt) => this.#retry(what, attempt, signal),
       signal,
     });
-    await this.#prepareForClients(replication, leases, retired, signal);
+    await this.#preparation.run(replication, this.#recorded?.opening, leases, retired, signal);
     const { text, missed, lost } = await retired();
     if (!rehearsal || config.source === 'raft') this.#retireText = text;
     this.#readiness.record({ missed, lost });
@@ -504,90 +492,8 @@ export class MirrorPromotion {
     this.#recordWarnings = await announcePrimary(this.#context, opened, signal);
   }
 
-  /** Does the work on revisions and leases that must finish before clients arrive. */
-  async #prepareForClients(
-    replication: PromotionPipeline,
-    leases: PromotionLeases,
-    retired: () => Promise<RetireResult>,
-    signal: AbortSignal,
-  ): Promise<void> {
-    const bumpTo = this.#recorded?.opening?.bumpTo;
-    await leases.renewUnseen();
-    if (bumpTo !== undefined) {
-      this.#enter('raising the revision');
-      const revisions = this.#revisions(replication, signal);
-      await revisions.raise(bumpTo);
-      const { missed = 0 } = await retired();
-      // The source accepted `missed` writes after replication ended, and clients hold those
-      // revisions too.
-      const isRaised = await revisions.canWriteWithin(missed, EXPLICIT_BUMP_LIMIT_SECONDS);
-      this.#readiness.record({ isRaised });
-      const text = 'the source received writes after replication ended';
-      if (missed > 0) this.#context.logger.warn({ missed, isRaised }, text);
-      if (missed > 0 && isRaised) await revisions.raise(bumpTo + missed);
-      this.#enter('writing keys once more');
-      await revisions.rewriteKeys(bumpTo + missed);
-    }
-    await this.#raiseIndex(replication, signal);
-    // The leases' owners stay at the source, so the raised TTLs must still cover an outage.
-    if (this.request.rehearsal) return;
-    // Wait for the learner's removal before shortening any TTL. With a slow source it can
-    // take long, and short leases would expire in the meantime.
-    await retired();
-    this.#enter('giving leases their own lifetimes');
-    const leaseLimit = this.#recorded?.opening?.leaseLimit ?? this.request.leaseLimit;
-    await leases.restoreTtls(leaseLimit, this.#onProgress);
-    this.#enter('ending our keepalives');
-    await leases.stopKeepalives();
-  }
-
-  async #raiseIndex({ destination }: PromotionPipeline, signal: AbortSignal): Promise<void> {
-    const tokens = await raiseIndex(this.#context, {
-      client: destination.client,
-      sourceId: this.#options.clusterId,
-      isRaft: this.#context.config.source === 'raft',
-      facts: this.#readiness.facts,
-      request: this.request,
-      onProgress: (done, total) => {
-        this.#enter('raising the raft index');
-        this.#onProgress(done, total);
-      },
-      signal,
-    });
-    this.#readiness.record({ tokens });
-  }
-
   #leaseScope(checkpoint: Checkpoint | undefined): LeaseScope {
     return new LeaseScope(keyFilterOf(this.#context.config), checkpoint);
-  }
-
-  #revisions(replication: PromotionPipeline, signal: AbortSignal): PromotionRevisions {
-    const { config } = this.#context;
-    const { client, filter } = replication.destination;
-    return new PromotionRevisions({
-      client,
-      filter,
-      sourceKeys: sourceKeysOf(replication),
-      config,
-      checkpointKey: this.#store(client).key,
-      mayCompact: this.#readiness.facts.mayCompact !== false,
-      isNearQuota: this.keepsHistory ? () => isNearQuota(this.#context, client) : undefined,
-      onProgress: this.#onProgress,
-      retry: (what, attempt) => this.#retry(what, attempt, signal),
-      signal,
-    });
-  }
-
-  readonly #onProgress = (done: number, total: number): void => {
-    this.#progress = stepProgress(done, total, (performance.now() - this.#stepStartedMs) / 1_000);
-  };
-
-  #enter(step: PromotionStep): void {
-    if (step === this.#step && step !== 'asking the source') return;
-    this.#step = step;
-    this.#stepStartedMs = performance.now();
-    this.#progress = undefined;
-    this.#context.logger.info({ step, dry_run: this.request.dryRun }, 'promotion');
   }
 
   #retry<T>(what: string, attempt: () => Promise<T>, signal: AbortSignal): Promise<T> {

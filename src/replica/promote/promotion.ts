@@ -1,12 +1,10 @@
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { pause, withTimeout } from '../../base/util/pause.ts';
+import { withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
-import { suggestGrace } from '../../clusters/inherited-leases/grace.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
-import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../server/promotion/source-wait.ts';
 import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import type {
   PromotionIssue,
@@ -14,32 +12,16 @@ import type {
   PromotionStatus,
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
-import { describeProblem, describeProblems, type Problem } from '../core/readiness.ts';
+import { describeProblem } from '../core/readiness.ts';
 import type { LostRevisions } from '../core/skip-revisions.ts';
 import type { ReplicaPromotionStep } from '../core/steps.ts';
-import {
-  FAILOVER_BLOCKERS,
-  type FailoverBlocker,
-  findFailoverBlocker,
-  isUnseeded,
-} from './failover-blocker.ts';
+import { Drain } from './drain.ts';
+import { FAILOVER_BLOCKERS } from './failover-blocker.ts';
 import type { Promotable } from './promotable.ts';
 import type { PromotedCluster, PromotedLeases } from './promoted-leases.ts';
-import { describeRehearsedWatches, RESTART_AFTER_FAILOVER } from './rehearsed-watches.ts';
-import { assessSourceUse, describeWrite } from './source-use.ts';
+import { RESTART_AFTER_FAILOVER } from './rehearsed-watches.ts';
 
 const ALARM_TIMEOUT_MS = 2_000;
-/** How long the source must go without direct writes before a switchover. */
-const QUIET_MS = 1_000;
-/** How long the members may take to catch up before the promotion is refused. */
-const CATCH_UP_TIMEOUT_MS = 30_000;
-/** How long to wait for lagging members once a majority has caught up. */
-const STRAGGLER_MS = 10_000;
-/**
- * The same wait while writes from the standby's clients are paused. It is short because those
- * clients are waiting.
- */
-const HELD_STRAGGLER_MS = 200;
 /** Timeout for removing the learner from the source. */
 const REMOVAL_TIMEOUT_MS = 15_000;
 /**
@@ -77,15 +59,13 @@ export interface ReplicaPromotionOptions {
 export class ReplicaPromotion implements Promotion {
   readonly request: PromotionRequest;
   readonly #options: ReplicaPromotionOptions;
+  readonly #drain: Drain;
   #startedMs: number;
   readonly #cancellation = new AbortController();
   #step: ReplicaPromotionStep = 'asking the source';
-  #isSourceReachable = false;
   /** undefined until the standby accepts writes. */
   #promotedAt: Date | undefined;
   #seconds: number | undefined;
-  /** True if clients still write directly to the source, and the loss was accepted. */
-  #hasDirectWrites = false;
   /**
    * The number of writes that the source accepted between the end of replication and the removal of
    * the learner; undefined if unknown.
@@ -109,6 +89,19 @@ export class ReplicaPromotion implements Promotion {
     this.#options = options;
     this.request = options.request;
     this.#startedMs = options.startedMs ?? performance.now();
+    this.#drain = new Drain({
+      request: options.request,
+      standby: options.standby,
+      enter: step => {
+        this.#step = step;
+      },
+      warn: texts => this.#extraWarnings.push(...texts),
+      recordBlocker: error => this.#recordBlocker(error),
+      restartClock: () => {
+        this.#startedMs = performance.now();
+      },
+      readSourceRevision: () => this.#readRevision(() => options.standby.sourceRevision()),
+    });
   }
 
   get isFinished(): boolean {
@@ -134,7 +127,7 @@ export class ReplicaPromotion implements Promotion {
   get status(): PromotionStatus {
     const { standby } = this.#options;
     const { received, committed, confirmed, silentMs, clusterId } = standby;
-    const isComplete = this.#missedWrites === 0 && !this.#hasDirectWrites;
+    const isComplete = this.#missedWrites === 0 && !this.#drain.hasDirectWrites;
     // A failover that begins with an election sends the members the whole local log.
     const willSendAll = !this.isRecorded && !standby.isLeading && standby.hasCompleteLog;
     const isStalled = this.#promotedAt === undefined && standby.isStalled;
@@ -151,7 +144,7 @@ export class ReplicaPromotion implements Promotion {
       ready: blockers.length === 0,
       hindrances: blockers,
       warnings: this.#warnings,
-      source_answers: this.#isSourceReachable,
+      source_answers: this.#drain.isSourceReachable,
       ...(silentMs === undefined ? {} : { source_silent_seconds: Math.round(silentMs) / 1_000 }),
       received,
       committed,
@@ -178,9 +171,10 @@ export class ReplicaPromotion implements Promotion {
     const { skipped = 0, excess = 0 } = this.#lostRevisions ?? {};
     const { watchResetFailure, undoNotes = [] } = this.#options.standby;
     const [{ keepsHistory }, { rehearsal }] = [this, this.request];
-    const mayLose = !(rehearsal || (this.#isSourceReachable && !this.#hasDirectWrites));
+    const mayLose = !(rehearsal || (this.#drain.isSourceReachable && !this.#drain.hasDirectWrites));
     const texts = [
-      this.#hasDirectWrites && 'the source is still receiving writes, which will not be replicated',
+      this.#drain.hasDirectWrites &&
+        'the source is still receiving writes, which will not be replicated',
       (this.#missedWrites ?? 0) > 0 &&
         `the source accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby, so restart the clients that have seen their revisions`,
       excess > 0 &&
@@ -227,14 +221,16 @@ export class ReplicaPromotion implements Promotion {
           throw this.#recordBlocker(kubernetesRefusal(this.request));
         if (this.request.dryRun) await this.#options.requireRoom?.();
         else await standby.prepareFailback({ leaseGrace, leaseGracePrefixes });
-        await (this.request.rehearsal ? this.#drainForRehearsal(signal) : this.#drain(signal));
+        await (this.request.rehearsal
+          ? this.#drain.runForRehearsal(signal)
+          : this.#drain.run(signal));
         this.#warnAboutProblems();
-        if (!this.#isSourceReachable) removalTimeoutMs = OFFLINE_REMOVAL_TIMEOUT_MS;
+        if (!this.#drain.isSourceReachable) removalTimeoutMs = OFFLINE_REMOVAL_TIMEOUT_MS;
         if (this.request.dryRun) {
           // Keep this abortable: a real promotion cancels the dry run, and must not wait for the
           // members to read all their keys.
           const read = (): Promise<number> => orAborted(standby.standbyRevision(), signal);
-          if (!this.#isSourceReachable) await this.#readRevision(read);
+          if (!this.#drain.isSourceReachable) await this.#readRevision(read);
           await this.#checkAlarm(signal);
           this.#extraWarnings.push(...(await compactionWarnings));
           this.#step = 'done';
@@ -295,7 +291,7 @@ export class ReplicaPromotion implements Promotion {
       acceptLoss,
     } = this.request;
     this.#endsRehearsal = acceptLoss && standby.followsRehearsal;
-    const mayLose = !this.#isSourceReachable || this.#hasDirectWrites;
+    const mayLose = !this.#drain.isSourceReachable || this.#drain.hasDirectWrites;
     return standby.endReplication(mayLose || rehearsal || this.#endsRehearsal, signal, {
       keepWatches: keepWatches && !this.#endsRehearsal,
       skipCompaction,
@@ -303,35 +299,13 @@ export class ReplicaPromotion implements Promotion {
     });
   }
 
-  /** The source's clients keep writing. Their entries wait in the log. */
-  async #drainForRehearsal(signal: AbortSignal): Promise<void> {
-    const { standby } = this.#options;
-    const { dryRun } = this.request;
-    const askSource = async (): Promise<number> => {
-      const index = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
-      this.#isSourceReachable = index !== undefined;
-      if (index !== undefined) return index;
-      throw new SyncerError('PROMOTE_SOURCE_SILENT', 'a rehearsal needs a source that responds');
-    };
-    try {
-      await askSource();
-      this.#step = 'checking';
-      // A comparison of hashes would pause the writes of a source member.
-      this.#requireReady(await standby.checkReady(signal));
-      this.#extraWarnings.push(...(await standby.prepareRehearsal(dryRun, signal)));
-      this.#extraWarnings.push(...describeRehearsedWatches(this.request));
-      // A real failover needs no base, so its download does not count.
-      this.#startedMs = performance.now();
-      this.#step = 'draining';
-      const index = await askSource();
-      const isDone = (isWaitOver: boolean): boolean =>
-        isWaitOver || standby.confirmedByAll >= index;
-      await this.#waitForIndex(index, STRAGGLER_MS, signal, isDone);
-      standby.requireNoForwarding();
-      this.#requireQuorum();
-    } catch (error) {
-      throw signal.aborted ? error : this.#recordBlocker(toOperationError(error));
-    }
+  /** Uses the latest check, because a failover must not wait for a new one. */
+  #warnAboutProblems(): void {
+    // `#checkAlarm` has better advice, and a lost source cannot be compared.
+    const covered: readonly string[] = ['STANDBY_ALARM', 'STANDBY_UNCOMPARED'];
+    const problems = this.#options.standby.problems.filter(({ code }) => !covered.includes(code));
+    const { testClient = [] } = this.#options.standby;
+    this.#extraWarnings.push(...problems.map(describeProblem).concat(testClient));
   }
 
   /** @param isResumed true if an earlier process began it, so that its duration is unknown */
@@ -400,7 +374,7 @@ export class ReplicaPromotion implements Promotion {
   async #countMissed(): Promise<void> {
     const { standby, logger } = this.#options;
     if (
-      !this.#isSourceReachable ||
+      !this.#drain.isSourceReachable ||
       standby.endedAt === undefined ||
       standby.ending?.kind === 'rehearsal'
     )
@@ -426,197 +400,6 @@ export class ReplicaPromotion implements Promotion {
       logger.warn({ reason: errorText(error) }, 'could not record that the promotion is complete');
     }
     return 'removal not confirmed: the service repeats it when the source returns, or run `etcd-syncer leave`';
-  }
-
-  /**
-   * Waits until the standby has everything that the source has committed, and checks that no client
-   * still writes directly to the source. Throws PROMOTE_SOURCE_SILENT, PROMOTE_SOURCE_WRITTEN or
-   * PROMOTE_INCONSISTENT.
-   */
-  async #drain(signal: AbortSignal): Promise<void> {
-    const { standby } = this.#options;
-    const { acceptLoss, dryRun } = this.request;
-    const first = await this.#askSource(signal);
-    this.#isSourceReachable = first !== undefined;
-    if (first === undefined && !acceptLoss) {
-      const text = 'the source did not respond with its commit index';
-      throw this.#recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
-    }
-    this.#step = 'draining';
-    if (first === undefined) {
-      await this.#drainOffline(signal);
-      return;
-    }
-    await pause(QUIET_MS, signal);
-    // Forwarded writes continue, so the members may never have the very latest entry.
-    const isDone = (isStragglerWaitOver: boolean): boolean =>
-      isStragglerWaitOver || standby.confirmedByAll >= first;
-    await this.#waitForIndex(first, STRAGGLER_MS, signal, isDone);
-    const quietUpTo = standby.committed;
-    await this.#requireNoWritesAfter(first);
-    await this.#requireSourceUnused();
-    if (!acceptLoss) this.#requireReady(await standby.proveReady(signal));
-    // From here on, writes from the standby's clients are held.
-    if (!dryRun) standby.holdWrites();
-    const second = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
-    if (second !== undefined) await this.#waitForIndex(second, HELD_STRAGGLER_MS, signal);
-    const reading = this.#readRevision(() => standby.sourceRevision());
-    const last = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
-    if (second === undefined || last === undefined) {
-      // The source may have acknowledged more writes since its first response.
-      this.#isSourceReachable = false;
-      const text = 'the source stopped responding while its commit index was being read';
-      if (!acceptLoss) throw this.#recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
-      await this.#drainOffline(signal);
-      return;
-    }
-    await this.#waitForIndex(last, HELD_STRAGGLER_MS, signal);
-    await this.#requireNoWritesAfter(quietUpTo);
-    // Clients are waiting, so limit this wait: the source's client port may be unreachable even
-    // though its peer port works.
-    await Promise.race([reading, pause(HELD_STRAGGLER_MS, signal)]);
-    // At an idle source, a dead standby still counts as caught up.
-    this.#requireQuorum();
-  }
-
-  #requireSnapshot(): void {
-    if (this.#options.standby.lacksSnapshot) throw this.#block('lacksSnapshot');
-  }
-
-  #requireQuorum(): void {
-    if (this.#options.standby.hasQuorum) return;
-    const text = this.#isSourceReachable
-      ? "the source is running, but most of the standby's members are not connected: start them, and keep the clients at the source"
-      : FAILOVER_BLOCKERS.noQuorum;
-    throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
-  }
-
-  /**
-   * Returns the source's commit index, or undefined if it is down. A failover counts earlier silence
-   * towards the timeout, unless the source shows that it may be about to respond.
-   */
-  async #askSource(signal: AbortSignal): Promise<number | undefined> {
-    const { standby } = this.#options;
-    if (!this.request.acceptLoss) return await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
-    const waitMs = sourceWaitMs(standby.waitingMs);
-    // Members that have just returned send nothing until they have reconnected and elected a leader.
-    const isRunning = standby.isSourceRunning(waitMs, signal);
-    const index = await standby.readIndex(waitMs, signal);
-    if (index !== undefined) return index;
-    const mayRespond = standby.waitingMs < waitMs || (await isRunning);
-    return mayRespond ? await standby.readIndex(sourceWaitMs(waitMs), signal) : undefined;
-  }
-
-  /** Throws PROMOTE_INCONSISTENT unless the standby has the source's data, and can serve it. */
-  #requireReady(problems: readonly Problem[]): void {
-    const { blockers } = describeProblems(problems);
-    if (blockers.length > 0)
-      throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', blockers.join('; ')));
-  }
-
-  /** Uses the latest check, because a failover must not wait for a new one. */
-  #warnAboutProblems(): void {
-    // `#checkAlarm` has better advice, and a lost source cannot be compared.
-    const covered: readonly string[] = ['STANDBY_ALARM', 'STANDBY_UNCOMPARED'];
-    const problems = this.#options.standby.problems.filter(({ code }) => !covered.includes(code));
-    const { testClient = [] } = this.#options.standby;
-    this.#extraWarnings.push(...problems.map(describeProblem).concat(testClient));
-  }
-
-  /** Throws PROMOTE_SOURCE_WRITTEN if the source has received direct writes after `index`, unless
-   * the loss is accepted.
-   */
-  async #requireNoWritesAfter(index: number): Promise<void> {
-    // If the entries can no longer be counted, there were many.
-    const writes = (await this.#options.standby.writesAfter(index)) ?? 'many';
-    if (writes === 0) return;
-    this.#hasDirectWrites = this.request.acceptLoss;
-    if (this.#hasDirectWrites) return;
-    const last = describeWrite(await this.#options.standby.lastDirectWrite());
-    const text = `the source is still receiving writes (${writes}, last: ${last}): stop its clients first, or move them to the standby`;
-    throw this.#recordBlocker(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
-  }
-
-  /**
-   * Looks for clients that still use the source, although they wrote nothing during QUIET_MS:
-   * recent writes, and open keepalive or watch streams. Throws PROMOTE_SOURCE_WRITTEN if they block
-   * the promotion; with --accept-loss, only warns.
-   */
-  async #requireSourceUnused(): Promise<void> {
-    const { standby } = this.#options;
-    const [write, streams] = await Promise.all([
-      standby.lastDirectWrite(),
-      standby.clientStreams(),
-    ]);
-    const { reasons, warnings } = assessSourceUse({
-      // Writes during QUIET_MS have a warning of their own.
-      write: this.#hasDirectWrites ? undefined : write,
-      streams,
-      forwardsWrites: standby.forwardsWrites,
-      acceptLoss: this.request.acceptLoss,
-      nowMs: performance.now(),
-    });
-    this.#extraWarnings.push(...warnings);
-    if (reasons.length === 0) return;
-    if (!this.request.acceptLoss) {
-      throw this.#recordBlocker(new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; ')));
-    }
-    this.#extraWarnings.push(...reasons);
-    // These clients will keep creating revisions at the source, which the standby has to skip.
-    this.#hasDirectWrites = true;
-  }
-
-  /**
-   * Waits for the members to catch up with the local log while the source is unreachable. If
-   * etcd-syncer is not the leader yet, they catch up after `endReplication` instead.
-   */
-  async #drainOffline(signal: AbortSignal): Promise<void> {
-    const { standby } = this.#options;
-    // A real failover waits for members, which the operator may be starting.
-    const blocker = this.request.dryRun ? findFailoverBlocker(standby) : undefined;
-    if (blocker !== undefined) throw this.#block(blocker);
-    if (isUnseeded(standby)) throw this.#block('unseeded');
-    this.#extraWarnings.push(...suggestGrace(this.request, standby.silentMs));
-    const isDone = (isStragglerWaitOver: boolean): boolean =>
-      !standby.isLeading || this.#isCaughtUp(isStragglerWaitOver);
-    if (standby.isLeading)
-      await this.#waitForIndex(standby.committed, STRAGGLER_MS, signal, isDone);
-    if (!(standby.isLeading || standby.hasCompleteLog)) throw this.#block('incompleteLog');
-  }
-
-  /**
-   * Waits until all members have source entry `index`. Once a majority has it, the others get at
-   * most `stragglerMs` from the start of the wait: they may hang, or need a snapshot that is not
-   * available.
-   */
-  async #waitForIndex(
-    index: number,
-    stragglerMs: number,
-    signal: AbortSignal,
-    isDone = this.#isCaughtUp,
-  ): Promise<void> {
-    const { standby } = this.#options;
-    const startedMs = performance.now();
-    for (;;) {
-      const waitedMs = performance.now() - startedMs;
-      if (standby.confirmed >= index && isDone(waitedMs >= stragglerMs)) return;
-      if (waitedMs >= CATCH_UP_TIMEOUT_MS) {
-        this.#requireQuorum();
-        if (!this.#isSourceReachable) this.#requireSnapshot();
-        const text = `the standby members did not catch up with source index ${index} in time`;
-        throw this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
-      }
-      await standby.waitForProgress(CATCH_UP_TIMEOUT_MS - waitedMs, signal);
-    }
-  }
-
-  readonly #isCaughtUp = (isStragglerWaitOver: boolean): boolean => {
-    const { areAllCaughtUp, isMajorityCaughtUp } = this.#options.standby;
-    return areAllCaughtUp || (isMajorityCaughtUp && isStragglerWaitOver);
-  };
-
-  #block(blocker: FailoverBlocker): SyncerError {
-    return this.#recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', FAILOVER_BLOCKERS[blocker]));
   }
 
   #recordBlocker(error: SyncerError): SyncerError {

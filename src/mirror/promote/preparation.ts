@@ -1,0 +1,132 @@
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { checkpointKey } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Context } from '../../config/context.ts';
+import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
+import { hasRevisions } from '../guards/revisions.ts';
+import type { RetireResult } from '../source/stream.ts';
+import { isNearQuota } from './kept-history.ts';
+import type { PromotionLeases } from './promotion-leases.ts';
+import type { PromotionOptions } from './promotion-options.ts';
+import type { PromotionPipeline } from './promotion-pipeline.ts';
+import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
+import { raiseIndex } from './raise-index.ts';
+import type { PromotionReadiness } from './readiness.ts';
+import { revisionTarget } from './revisions.ts';
+import type { StepTracker } from './step-tracker.ts';
+
+interface PreparationOptions extends Pick<PromotionOptions, 'request' | 'clusterId'> {
+  readonly readiness: PromotionReadiness;
+  readonly steps: StepTracker;
+  /** Retries a request while the destination is down. */
+  readonly retry: <T>(what: string, attempt: () => Promise<T>, signal: AbortSignal) => Promise<T>;
+}
+
+/** A promotion's work on revisions, tokens and leases, which must finish before clients arrive. */
+export class Preparation {
+  readonly #context: Context;
+  readonly #options: PreparationOptions;
+  readonly #readiness: PromotionReadiness;
+  readonly #steps: StepTracker;
+
+  constructor(context: Context, options: PreparationOptions) {
+    this.#context = context;
+    this.#options = options;
+    this.#readiness = options.readiness;
+    this.#steps = options.steps;
+  }
+
+  /** Measures how long the work would take. Changes nothing. */
+  async estimate(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    const { request } = this.#options;
+    this.#steps.enter('measuring');
+    const revisions = this.#revisions(replication, signal);
+    const { leasesRaised } = this.#readiness.facts;
+    // Skip the estimate if the revision will not be raised anyway, because clients are waiting.
+    const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#context.config.source);
+    // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
+    if (request.bumpMargin !== undefined || mayRaise) {
+      const target = revisionTarget(this.#readiness.facts, request);
+      const work = await revisions.estimateFor(request, target, this.#context.logger);
+      this.#readiness.record({ work });
+    }
+    if (!request.dryRun || leasesRaised === 0) return;
+    this.#readiness.record({ rates: await revisions.measure(leasesRaised) });
+  }
+
+  /** @param opening the promotion record, which takes precedence over the request */
+  async run(
+    replication: PromotionPipeline,
+    opening: Checkpoint['opening'],
+    leases: PromotionLeases,
+    retired: () => Promise<RetireResult>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const bumpTo = opening?.bumpTo;
+    await leases.renewUnseen();
+    if (bumpTo !== undefined) {
+      this.#steps.enter('raising the revision');
+      const revisions = this.#revisions(replication, signal);
+      await revisions.raise(bumpTo);
+      const { missed = 0 } = await retired();
+      // The source accepted `missed` writes after replication ended, and clients hold those
+      // revisions too.
+      const isRaised = await revisions.canWriteWithin(missed, EXPLICIT_BUMP_LIMIT_SECONDS);
+      this.#readiness.record({ isRaised });
+      const text = 'the source received writes after replication ended';
+      if (missed > 0) this.#context.logger.warn({ missed, isRaised }, text);
+      if (missed > 0 && isRaised) await revisions.raise(bumpTo + missed);
+      this.#steps.enter('writing keys once more');
+      await revisions.rewriteKeys(bumpTo + missed);
+    }
+    await this.raiseIndex(replication, signal);
+    // The leases' owners stay at the source, so the raised TTLs must still cover an outage.
+    if (this.#options.request.rehearsal) return;
+    // Wait for the learner's removal before shortening any TTL. With a slow source it can
+    // take long, and short leases would expire in the meantime.
+    await retired();
+    this.#steps.enter('giving leases their own lifetimes');
+    const leaseLimit = opening?.leaseLimit ?? this.#options.request.leaseLimit;
+    await leases.restoreTtls(leaseLimit, this.#steps.onProgress);
+    this.#steps.enter('ending our keepalives');
+    await leases.stopKeepalives();
+  }
+
+  async raiseIndex({ destination }: PromotionPipeline, signal: AbortSignal): Promise<void> {
+    const tokens = await raiseIndex(this.#context, {
+      client: destination.client,
+      sourceId: this.#options.clusterId,
+      isRaft: this.#context.config.source === 'raft',
+      facts: this.#readiness.facts,
+      request: this.#options.request,
+      onProgress: (done, total) => {
+        this.#steps.enter('raising the raft index');
+        this.#steps.onProgress(done, total);
+      },
+      signal,
+    });
+    this.#readiness.record({ tokens });
+  }
+
+  #revisions(replication: PromotionPipeline, signal: AbortSignal): PromotionRevisions {
+    const { config } = this.#context;
+    const { client, filter } = replication.destination;
+    return new PromotionRevisions({
+      client,
+      filter,
+      sourceKeys: sourceKeysOf(replication),
+      config,
+      checkpointKey: checkpointKey(
+        utf8ToByteString(config.checkpointPrefix),
+        this.#options.clusterId,
+      ),
+      mayCompact: this.#readiness.facts.mayCompact !== false,
+      isNearQuota: this.#readiness.keepsHistory
+        ? () => isNearQuota(this.#context, client)
+        : undefined,
+      onProgress: this.#steps.onProgress,
+      retry: (what, attempt) => this.#options.retry(what, attempt, signal),
+      signal,
+    });
+  }
+}

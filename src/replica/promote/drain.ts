@@ -1,0 +1,282 @@
+import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import { pause } from '../../base/util/pause.ts';
+import { suggestGrace } from '../../clusters/inherited-leases/grace.ts';
+import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../server/promotion/source-wait.ts';
+import type { PromotionRequest } from '../../server/promotion/types.ts';
+import { describeProblems, type Problem } from '../core/readiness.ts';
+import type { ReplicaPromotionStep } from '../core/steps.ts';
+import {
+  FAILOVER_BLOCKERS,
+  type FailoverBlocker,
+  findFailoverBlocker,
+  isUnseeded,
+} from './failover-blocker.ts';
+import type { Promotable } from './promotable.ts';
+import { describeRehearsedWatches } from './rehearsed-watches.ts';
+import { assessSourceUse, describeWrite } from './source-use.ts';
+
+/** How long the source must go without direct writes before a switchover. */
+const QUIET_MS = 1_000;
+/** How long the members may take to catch up before the promotion is refused. */
+const CATCH_UP_TIMEOUT_MS = 30_000;
+/** How long to wait for lagging members once a majority has caught up. */
+const STRAGGLER_MS = 10_000;
+/**
+ * The same wait while writes from the standby's clients are paused. It is short because those
+ * clients are waiting.
+ */
+const HELD_STRAGGLER_MS = 200;
+
+interface DrainOptions {
+  readonly request: PromotionRequest;
+  readonly standby: Promotable;
+  readonly enter: (step: ReplicaPromotionStep) => void;
+  readonly warn: (texts: readonly string[]) => void;
+  /** Adds the error to the promotion's status, and returns it. */
+  readonly recordBlocker: (error: SyncerError) => SyncerError;
+  /** Leaves the time so far out of the promotion's duration. */
+  readonly restartClock: () => void;
+  /** Reads it for the report. Never rejects. */
+  readonly readSourceRevision: () => Promise<void>;
+}
+
+/** Brings the standby up to date before replication ends, and finds out whether writes may be lost. */
+export class Drain {
+  readonly #options: DrainOptions;
+  #isSourceReachable = false;
+  #hasDirectWrites = false;
+
+  constructor(options: DrainOptions) {
+    this.#options = options;
+  }
+
+  get isSourceReachable(): boolean {
+    return this.#isSourceReachable;
+  }
+
+  /** True if clients still write directly to the source, and the loss was accepted. */
+  get hasDirectWrites(): boolean {
+    return this.#hasDirectWrites;
+  }
+
+  /**
+   * Waits until the standby has everything that the source has committed, and checks that no client
+   * still writes directly to the source. Throws PROMOTE_SOURCE_SILENT, PROMOTE_SOURCE_WRITTEN or
+   * PROMOTE_INCONSISTENT.
+   */
+  async run(signal: AbortSignal): Promise<void> {
+    const { standby } = this.#options;
+    const { acceptLoss, dryRun } = this.#options.request;
+    const first = await this.#askSource(signal);
+    this.#isSourceReachable = first !== undefined;
+    if (first === undefined && !acceptLoss) {
+      const text = 'the source did not respond with its commit index';
+      throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
+    }
+    this.#options.enter('draining');
+    if (first === undefined) {
+      await this.#drainOffline(signal);
+      return;
+    }
+    await pause(QUIET_MS, signal);
+    // Forwarded writes continue, so the members may never have the very latest entry.
+    const isDone = (isStragglerWaitOver: boolean): boolean =>
+      isStragglerWaitOver || standby.confirmedByAll >= first;
+    await this.#waitForIndex(first, STRAGGLER_MS, signal, isDone);
+    const quietUpTo = standby.committed;
+    await this.#requireNoWritesAfter(first);
+    await this.#requireSourceUnused();
+    if (!acceptLoss) this.#requireReady(await standby.proveReady(signal));
+    // From here on, writes from the standby's clients are held.
+    if (!dryRun) standby.holdWrites();
+    const second = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
+    if (second !== undefined) await this.#waitForIndex(second, HELD_STRAGGLER_MS, signal);
+    const reading = this.#options.readSourceRevision();
+    const last = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
+    if (second === undefined || last === undefined) {
+      // The source may have acknowledged more writes since its first response.
+      this.#isSourceReachable = false;
+      const text = 'the source stopped responding while its commit index was being read';
+      if (!acceptLoss)
+        throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
+      await this.#drainOffline(signal);
+      return;
+    }
+    await this.#waitForIndex(last, HELD_STRAGGLER_MS, signal);
+    await this.#requireNoWritesAfter(quietUpTo);
+    // Clients are waiting, so limit this wait: the source's client port may be unreachable even
+    // though its peer port works.
+    await Promise.race([reading, pause(HELD_STRAGGLER_MS, signal)]);
+    // At an idle source, a dead standby still counts as caught up.
+    this.#requireQuorum();
+  }
+
+  /** The source's clients keep writing. Their entries wait in the log. */
+  async runForRehearsal(signal: AbortSignal): Promise<void> {
+    const { standby } = this.#options;
+    const { dryRun } = this.#options.request;
+    const askSource = async (): Promise<number> => {
+      const index = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
+      this.#isSourceReachable = index !== undefined;
+      if (index !== undefined) return index;
+      throw new SyncerError('PROMOTE_SOURCE_SILENT', 'a rehearsal needs a source that responds');
+    };
+    try {
+      await askSource();
+      this.#options.enter('checking');
+      // A comparison of hashes would pause the writes of a source member.
+      this.#requireReady(await standby.checkReady(signal));
+      this.#options.warn(await standby.prepareRehearsal(dryRun, signal));
+      this.#options.warn(describeRehearsedWatches(this.#options.request));
+      // A real failover needs no base, so its download does not count.
+      this.#options.restartClock();
+      this.#options.enter('draining');
+      const index = await askSource();
+      const isDone = (isWaitOver: boolean): boolean =>
+        isWaitOver || standby.confirmedByAll >= index;
+      await this.#waitForIndex(index, STRAGGLER_MS, signal, isDone);
+      standby.requireNoForwarding();
+      this.#requireQuorum();
+    } catch (error) {
+      throw signal.aborted ? error : this.#options.recordBlocker(toOperationError(error));
+    }
+  }
+
+  #requireSnapshot(): void {
+    if (this.#options.standby.lacksSnapshot) throw this.#block('lacksSnapshot');
+  }
+
+  #requireQuorum(): void {
+    if (this.#options.standby.hasQuorum) return;
+    const text = this.#isSourceReachable
+      ? "the source is running, but most of the standby's members are not connected: start them, and keep the clients at the source"
+      : FAILOVER_BLOCKERS.noQuorum;
+    throw this.#options.recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
+  }
+
+  /**
+   * Returns the source's commit index, or undefined if it is down. A failover counts earlier silence
+   * towards the timeout, unless the source shows that it may be about to respond.
+   */
+  async #askSource(signal: AbortSignal): Promise<number | undefined> {
+    const { standby } = this.#options;
+    if (!this.#options.request.acceptLoss)
+      return await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
+    const waitMs = sourceWaitMs(standby.waitingMs);
+    // Members that have just returned send nothing until they have reconnected and elected a leader.
+    const isRunning = standby.isSourceRunning(waitMs, signal);
+    const index = await standby.readIndex(waitMs, signal);
+    if (index !== undefined) return index;
+    const mayRespond = standby.waitingMs < waitMs || (await isRunning);
+    return mayRespond ? await standby.readIndex(sourceWaitMs(waitMs), signal) : undefined;
+  }
+
+  /** Throws PROMOTE_INCONSISTENT unless the standby has the source's data, and can serve it. */
+  #requireReady(problems: readonly Problem[]): void {
+    const { blockers } = describeProblems(problems);
+    if (blockers.length > 0)
+      throw this.#options.recordBlocker(
+        new SyncerError('PROMOTE_INCONSISTENT', blockers.join('; ')),
+      );
+  }
+
+  /** Throws PROMOTE_SOURCE_WRITTEN if the source has received direct writes after `index`, unless
+   * the loss is accepted.
+   */
+  async #requireNoWritesAfter(index: number): Promise<void> {
+    // If the entries can no longer be counted, there were many.
+    const writes = (await this.#options.standby.writesAfter(index)) ?? 'many';
+    if (writes === 0) return;
+    this.#hasDirectWrites = this.#options.request.acceptLoss;
+    if (this.#hasDirectWrites) return;
+    const last = describeWrite(await this.#options.standby.lastDirectWrite());
+    const text = `the source is still receiving writes (${writes}, last: ${last}): stop its clients first, or move them to the standby`;
+    throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
+  }
+
+  /**
+   * Looks for clients that still use the source, although they wrote nothing during QUIET_MS:
+   * recent writes, and open keepalive or watch streams. Throws PROMOTE_SOURCE_WRITTEN if they block
+   * the promotion; with --accept-loss, only warns.
+   */
+  async #requireSourceUnused(): Promise<void> {
+    const { standby } = this.#options;
+    const [write, streams] = await Promise.all([
+      standby.lastDirectWrite(),
+      standby.clientStreams(),
+    ]);
+    const { reasons, warnings } = assessSourceUse({
+      // Writes during QUIET_MS have a warning of their own.
+      write: this.#hasDirectWrites ? undefined : write,
+      streams,
+      forwardsWrites: standby.forwardsWrites,
+      acceptLoss: this.#options.request.acceptLoss,
+      nowMs: performance.now(),
+    });
+    this.#options.warn(warnings);
+    if (reasons.length === 0) return;
+    if (!this.#options.request.acceptLoss) {
+      throw this.#options.recordBlocker(
+        new SyncerError('PROMOTE_SOURCE_WRITTEN', reasons.join('; ')),
+      );
+    }
+    this.#options.warn(reasons);
+    // These clients will keep creating revisions at the source, which the standby has to skip.
+    this.#hasDirectWrites = true;
+  }
+
+  /**
+   * Waits for the members to catch up with the local log while the source is unreachable. If
+   * etcd-syncer is not the leader yet, they catch up after `endReplication` instead.
+   */
+  async #drainOffline(signal: AbortSignal): Promise<void> {
+    const { standby } = this.#options;
+    // A real failover waits for members, which the operator may be starting.
+    const blocker = this.#options.request.dryRun ? findFailoverBlocker(standby) : undefined;
+    if (blocker !== undefined) throw this.#block(blocker);
+    if (isUnseeded(standby)) throw this.#block('unseeded');
+    this.#options.warn(suggestGrace(this.#options.request, standby.silentMs));
+    const isDone = (isStragglerWaitOver: boolean): boolean =>
+      !standby.isLeading || this.#isCaughtUp(isStragglerWaitOver);
+    if (standby.isLeading)
+      await this.#waitForIndex(standby.committed, STRAGGLER_MS, signal, isDone);
+    if (!(standby.isLeading || standby.hasCompleteLog)) throw this.#block('incompleteLog');
+  }
+
+  /**
+   * Waits until all members have source entry `index`. Once a majority has it, the others get at
+   * most `stragglerMs` from the start of the wait: they may hang, or need a snapshot that is not
+   * available.
+   */
+  async #waitForIndex(
+    index: number,
+    stragglerMs: number,
+    signal: AbortSignal,
+    isDone = this.#isCaughtUp,
+  ): Promise<void> {
+    const { standby } = this.#options;
+    const startedMs = performance.now();
+    for (;;) {
+      const waitedMs = performance.now() - startedMs;
+      if (standby.confirmed >= index && isDone(waitedMs >= stragglerMs)) return;
+      if (waitedMs >= CATCH_UP_TIMEOUT_MS) {
+        this.#requireQuorum();
+        if (!this.#isSourceReachable) this.#requireSnapshot();
+        const text = `the standby members did not catch up with source index ${index} in time`;
+        throw this.#options.recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
+      }
+      await standby.waitForProgress(CATCH_UP_TIMEOUT_MS - waitedMs, signal);
+    }
+  }
+
+  readonly #isCaughtUp = (isStragglerWaitOver: boolean): boolean => {
+    const { areAllCaughtUp, isMajorityCaughtUp } = this.#options.standby;
+    return areAllCaughtUp || (isMajorityCaughtUp && isStragglerWaitOver);
+  };
+
+  #block(blocker: FailoverBlocker): SyncerError {
+    return this.#options.recordBlocker(
+      new SyncerError('PROMOTE_INCONSISTENT', FAILOVER_BLOCKERS[blocker]),
+    );
+  }
+}
