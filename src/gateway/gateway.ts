@@ -10,6 +10,7 @@ import type { Forwarder, Target } from './forwarding/forwarder.ts';
 import { isSameTarget } from './forwarding/targets.ts';
 import { type BySide, bySide, type Memory } from './memory.ts';
 import { ClusterReader } from './reading/cluster-reader.ts';
+import { LoopWatch } from './reading/loop-watch.ts';
 import { decideRoute, type Route } from './route.ts';
 import { addressOf, endpointsOf, loginFor, OPTION_PREFIX, refuseOwnAddress } from './settings.ts';
 import { type GatewayState, StateFile } from './state-file.ts';
@@ -29,6 +30,7 @@ export class Gateway implements AsyncDisposable {
   readonly #forwarder: Forwarder;
   readonly #file: StateFile;
   readonly #readers: BySide<ClusterReader>;
+  readonly #loops: BySide<LoopWatch>;
   readonly #certificates: CertificateWatch;
   readonly #changed = new Condition();
   #hasNews = false;
@@ -52,12 +54,13 @@ export class Gateway implements AsyncDisposable {
     forwarder: Forwarder,
     { file, state, tls }: { file: StateFile; state: GatewayState; tls: BySide<TlsSource> },
   ) {
-    const { config } = context;
+    const { config, logger } = context;
     this.#context = context;
     this.#forwarder = forwarder;
     this.#file = file;
     this.#certificates = new CertificateWatch(addressOf(config.listenAddr).host);
     this.#route = suspended(state.memory, 'it is starting');
+    this.#loops = bySide(side => new LoopWatch(endpointsOf(config)[side], tls[side], logger));
     this.#readers = bySide(
       side =>
         new ClusterReader({
@@ -68,6 +71,7 @@ export class Gateway implements AsyncDisposable {
           checkpointPrefix: config.checkpointPrefix,
           login: () => loginFor(OPTION_PREFIX[side], context),
           checkUrl: url => refuseOwnAddress(url, config.listenAddr),
+          leadsToGateway: url => this.#loops[side].leadsToGateway(url),
           isFollowed: id => this.#readers[otherSide(side)].isStandbyOf(id),
           route: () => this.#route,
           onChange: () => {
@@ -108,7 +112,8 @@ export class Gateway implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Promise.all(PAIR_SIDES.map(side => this.#readers[side][Symbol.asyncDispose]()));
+    const parts = PAIR_SIDES.flatMap(side => [this.#loops[side], this.#readers[side]]);
+    await Promise.all(parts.map(part => part[Symbol.asyncDispose]()));
   }
 
   async #waitForNews(): Promise<void> {

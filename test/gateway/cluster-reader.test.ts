@@ -24,7 +24,14 @@ const RECORD = {
     '{"format":1,"epoch":1,"primary":"1","standby":"2","cause":"promotion","open":true}',
   ),
 };
-const STEADY = { term: 2, isDown: false, isFollowed: false, silent: '', withRecord: '' };
+const STEADY = {
+  term: 2,
+  isDown: false,
+  isFollowed: false,
+  silent: '',
+  withRecord: '',
+  looping: '',
+};
 const cluster = { ...STEADY };
 const failures = new Map<string, SyncerError>();
 const polled: string[] = [];
@@ -71,6 +78,7 @@ async function startReader(endpoints = ENDPOINTS): Promise<ClusterReader> {
     checkpointPrefix: 'p/',
     login: () => ANONYMOUS,
     checkUrl: async () => undefined,
+    leadsToGateway: url => url === cluster.looping,
     route: () => decideRoute(NO_MEMORY, { source: undefined, destination: undefined }),
     isFollowed: () => cluster.isFollowed,
     onChange: () => undefined,
@@ -106,6 +114,17 @@ test.each([
   Object.assign(cluster, { silent, withRecord: ENDPOINTS[1] });
   await vi.advanceTimersByTimeAsync(2 * POLL_MS);
   expect(reader.view?.records).toMatchObject([{ epoch: 1 }]);
+});
+
+test('an endpoint that begins to lead to a gateway loses its clients, until that is corrected', async () => {
+  await using reader = await startReader();
+  cluster.looping = ENDPOINTS[0]!;
+  await advanceUntil(() => reader.failed.includes(cluster.looping), 'the eviction');
+  await reader.update();
+  expect(reader.inUse).toEqual(ENDPOINTS.slice(1));
+  expect(reader.status[0]?.error).toContain('leads to a gateway');
+  cluster.looping = '';
+  await advanceUntil(() => reader.failed.length === 0, 'the endpoint to return');
 });
 
 test('overloaded members are used only if none is healthy', async () => {

@@ -205,6 +205,20 @@ test('the gateway is taken neither for a member, also through a proxy, nor for t
   expect(switchover.stderr).toContain('is a gateway, not the service');
 });
 
+test('a load balancer is skipped if it leads to this gateway or another', async () => {
+  await using source = await EtcdCluster.start({ programs });
+  const port = await freePort();
+  await using balancer = await FaultLink.start(`http://127.0.0.1:${port}`);
+  const endpoints = [balancer.url, ...source.endpoints];
+  await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN), port);
+  await using other = await GatewayProcess.start(between({ endpoints }, DOWN));
+  for (const each of [gateway, other]) {
+    await each.untilStatusHas(`${balancer.url} leads to a gateway`);
+    await untilInUse(each, source.endpoints);
+    expect(await each.reaches(source)).toBe(true);
+  }
+});
+
 test("the service's file needs only the clients' certificates, which are reloaded", async () => {
   using files = new CertificateFolder();
   const authority = await Authority.create('ca');

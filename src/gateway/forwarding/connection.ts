@@ -1,4 +1,5 @@
 import type { Socket } from 'node:net';
+import { isProbe, PROBE_REPLY } from './loop-probe.ts';
 import { type BufferPool, Pump, readThrough } from './pump.ts';
 import { dial, type Target } from './targets.ts';
 
@@ -20,12 +21,13 @@ export interface ConnectionOwner {
 }
 
 /**
- * One client's connection. Nothing is read from the client until a member has accepted, so until
+ * One client's connection. Its first read is held until a member has accepted, so until
  * then it can be sent to any other member.
  */
 export class Connection {
   readonly #owner: ConnectionOwner;
-  #client: Socket;
+  readonly #client: Socket;
+  readonly #requests: Pump;
   #member: Socket | undefined;
   #target: Target | undefined;
   /** Ends the hold, and later a drain. */
@@ -34,7 +36,8 @@ export class Connection {
   /** @param client an accepted socket that is still paused */
   constructor(client: Socket, owner: ConnectionOwner) {
     this.#owner = owner;
-    this.#client = client.on('error', () => this.reset());
+    this.#requests = new Pump(owner.pool, owner.countSent, bytes => !this.#answerProbe(bytes));
+    this.#client = readThrough(this.#requests, client).on('error', () => this.reset());
     this.#timer = setTimeout(() => owner.onHoldExpired(this), HOLD_MS);
   }
 
@@ -75,12 +78,19 @@ export class Connection {
     this.#finish();
   }
 
+  /** Returns false unless the client is a gateway that is checking its endpoints. */
+  #answerProbe(firstBytes: Buffer): boolean {
+    if (!isProbe(firstBytes)) return false;
+    if (this.#member !== undefined) abort(this.#member);
+    this.#client.end(PROBE_REPLY, () => this.#client.destroy());
+    this.#finish();
+    return true;
+  }
+
   #forward(member: Socket, responses: Pump): void {
     clearTimeout(this.#timer);
     this.#timer = undefined;
-    const requests = new Pump(this.#owner.pool, this.#owner.countSent);
-    const client = readThrough(requests, this.#client);
-    this.#client = client;
+    const [client, requests] = [this.#client, this.#requests];
     requests.start(client, member);
     responses.start(member, client);
 
@@ -92,8 +102,8 @@ export class Connection {
       this.#finish();
     };
     // The reset passes the error on to the other side.
-    const onError = (): void => this.reset();
-    for (const socket of [client, member]) socket.on('error', onError).on('close', onClose);
+    member.on('error', () => this.reset()).on('close', onClose);
+    client.on('close', onClose);
     this.#owner.onForwarding(this);
   }
 

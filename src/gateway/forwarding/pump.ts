@@ -28,25 +28,37 @@ export class Pump {
   /** The option for the socket that is read. */
   readonly onread: OnReadOpts = {
     buffer: () => this.#large ?? this.#small,
-    callback: (length, buffer) => this.#forward(length, buffer),
+    callback: (length, buffer) => this.#read(length, buffer),
   };
   readonly #small = Buffer.allocUnsafe(SMALL_BYTES);
   readonly #pool: BufferPool;
   readonly #count: (bytes: number) => void;
   #large: Buffer | undefined;
+  #admits: ((firstBytes: Buffer) => boolean) | undefined;
+  /** The length of a read that waits in the small buffer for `start`. */
+  #heldBytes = 0;
   #from!: Socket;
-  #to!: Socket;
+  #to: Socket | undefined;
 
-  constructor(pool: BufferPool, count: (bytes: number) => void) {
+  /** @param admits sees the first read. If it returns false, nothing is forwarded. */
+  constructor(
+    pool: BufferPool,
+    count: (bytes: number) => void,
+    admits?: (firstBytes: Buffer) => boolean,
+  ) {
     this.#count = count;
     this.#pool = pool;
+    this.#admits = admits;
   }
 
-  /** Must be called in the turn in which `from` starts to read. */
   start(from: Socket, to: Socket): void {
     this.#from = from;
     this.#to = to;
-    from.on('end', () => to.end());
+    if (from.readableEnded) to.end();
+    else from.on('end', () => to.end());
+    if (this.#heldBytes === 0) return;
+    this.#count(this.#heldBytes);
+    to.write(this.#small.subarray(0, this.#heldBytes), () => from.resume());
   }
 
   /** Must be called once both sockets are closed. */
@@ -56,18 +68,26 @@ export class Pump {
   }
 
   /** Returns false to stop reading. */
-  #forward(length: number, buffer: Uint8Array): boolean {
+  #read(length: number, buffer: Uint8Array): boolean {
+    if (this.#admits?.(this.#small.subarray(0, length)) === false) return false;
+    this.#admits = undefined;
+    if (this.#to !== undefined) return this.#forward(this.#to, length, buffer);
+    this.#heldBytes = length;
+    return false;
+  }
+
+  #forward(to: Socket, length: number, buffer: Uint8Array): boolean {
     this.#count(length);
     // A full buffer means that more is waiting.
     const isFull = length === buffer.length;
     const spent = isFull ? undefined : this.#large;
     this.#large = isFull ? (this.#large ?? this.#pool.borrow()) : undefined;
 
-    this.#to.write(buffer.subarray(0, length), () => {
+    to.write(buffer.subarray(0, length), () => {
       if (spent !== undefined) this.#pool.giveBack(spent);
       if (isQueued) this.#from.resume();
     });
-    const isQueued = this.#to.writableLength > 0;
+    const isQueued = to.writableLength > 0;
     return !isQueued;
   }
 }

@@ -15,11 +15,14 @@ export const SOCKET_OPTIONS = {
   keepAliveInitialDelay: 30_000,
 } as const;
 
-/** A member's client address. */
-export interface Target {
-  readonly cluster: string;
+export interface Address {
   readonly host: string;
   readonly port: number;
+}
+
+/** A member's client address. */
+export interface Target extends Address {
+  readonly cluster: string;
 }
 
 export function isSameTarget(a: Target, b: Target): boolean {
@@ -31,7 +34,7 @@ function keyOf({ cluster, host, port }: Target): string {
 }
 
 /** The socket emits an error if it does not connect in time. */
-export function dial({ host, port }: Target, onread?: OnReadOpts): Socket {
+export function dial({ host, port }: Address, onread?: OnReadOpts): Socket {
   const socket = connect({ host, port, lookup: lookupRotated, onread, ...SOCKET_OPTIONS });
   const timer = setTimeout(
     () => socket.destroy(new Error(`no connection within ${CONNECT_TIMEOUT_MS} ms`)),

@@ -44,6 +44,7 @@ export interface MemberReaderOptions {
   readonly login: () => TokenOptions;
   /** Throws if the URL must not be used. */
   readonly checkUrl: (url: string) => Promise<void>;
+  readonly leadsToGateway: (url: string) => boolean;
   /** The only cluster that may receive the login. */
   readonly clusterId: () => bigint | undefined;
   /** True if the other cluster can be read, and is this one's standby. */
@@ -120,7 +121,8 @@ export class MemberReader implements AsyncDisposable {
   }
 
   get #isDue(): boolean {
-    if (this.#client !== undefined) return this.#isReadDue(false);
+    if (this.#client !== undefined)
+      return this.#isReadDue(false) || this.#options.leadsToGateway(this.url);
     return this.#mayLogIn || performance.now() >= this.#retryMs;
   }
 
@@ -130,6 +132,11 @@ export class MemberReader implements AsyncDisposable {
   }
 
   async #step(isPolled: boolean, signal: AbortSignal): Promise<void> {
+    if (this.#client === undefined) await this.#options.checkUrl(this.url);
+    if (this.#options.leadsToGateway(this.url)) {
+      const text = `${this.url} leads to a gateway, so connections could loop: list the cluster's members instead`;
+      throw new SyncerError('CONFIG_INVALID', text);
+    }
     this.#client ??= await this.#connect(signal);
     if (this.#client === undefined) return;
     const client = this.#isLoggedIn ? this.#client : await this.#logIn(this.#client);
@@ -148,8 +155,7 @@ export class MemberReader implements AsyncDisposable {
 
   /** Returns undefined unless the endpoint may be given the login. */
   async #connect(signal: AbortSignal): Promise<EtcdClient | undefined> {
-    const { side, tls, checkUrl, login } = this.#options;
-    await checkUrl(this.url);
+    const { side, tls, login } = this.#options;
     const isRefused = performance.now() < this.#refusals.untilMs;
     const answer = await askEndpoint(this.url, { side, tls, signal, requiresLeader: isRefused });
     this.clusterId = answer.clusterId;

@@ -3,11 +3,13 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
+import { createSecureContext } from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { resolver } from '../../../src/base/net/lookup.ts';
 import { HOLD_MS } from '../../../src/gateway/forwarding/connection.ts';
 import { Forwarder, type Target } from '../../../src/gateway/forwarding/forwarder.ts';
+import { isGatewayAt } from '../../../src/gateway/forwarding/loop-probe.ts';
 import { CONNECT_TIMEOUT_MS } from '../../../src/gateway/forwarding/targets.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
@@ -23,6 +25,7 @@ interface Member {
 
 interface Running {
   readonly forwarder: Forwarder;
+  readonly port: number;
   readonly log: string[];
   open(): Socket;
 }
@@ -64,7 +67,7 @@ async function start(members: readonly Member[], maxConnections = 300): Promise<
     onTestFinished(() => void socket.destroy());
     return socket;
   };
-  return { forwarder, log, open };
+  return { forwarder, port, log, open };
 }
 
 async function greeting(socket: Socket): Promise<string> {
@@ -228,3 +231,44 @@ test('rejects connections over the limit, and warns once', async () => {
   await until(() => forwarder.stats().open === 0, 'a free place');
   expect(await greeting(open())).toBe('a');
 });
+
+test.for([
+  ['without', undefined],
+  ['with', createSecureContext()],
+] as const)(
+  'answers a probe %s TLS, whether it holds, forwards or loops',
+  async ([, tls], { signal }) => {
+    const { forwarder, port } = await start([]);
+    const { target } = await startMember('silent', socket => socket.resume());
+    for (const targets of [[], [target], [{ ...target, port }]]) {
+      await until(() => forwarder.stats().open === 0, 'the last probe to be closed');
+      forwarder.setTargets(targets);
+      expect(await isGatewayAt({ host, port }, tls, signal)).toBe(true);
+    }
+  },
+);
+
+test('a probe takes neither a member nor a failure for a gateway', async ({ signal }) => {
+  const member = await startMember('member');
+  const closing = await startMember('closing', socket => socket.resume().end());
+  expect(await isGatewayAt(member.target, undefined, signal)).toBe(false);
+  await expect(isGatewayAt(closing.target, undefined, signal)).rejects.toThrow('no response');
+  closing.server.close();
+  for (const { target } of [member, closing])
+    await expect(isGatewayAt(target, createSecureContext(), signal)).rejects.toThrow();
+});
+
+test.for([0, 5, 10_000])(
+  'delivers %i bytes and the end that a held client has sent',
+  async (length, { signal }) => {
+    const { forwarder, port, open } = await start([]);
+    const sent = seededBytes(1, length);
+    const client = open().end(sent);
+    await once(client, 'finish');
+    // Its answer shows that the earlier connection has been read.
+    await isGatewayAt({ host, port }, undefined, signal);
+    forwarder.setTargets([(await startMember('echo', socket => socket.pipe(socket))).target]);
+    expect((await buffer(client)).equals(sent)).toBe(true);
+    expect(forwarder.stats().sentBytes).toBe(length);
+  },
+);
