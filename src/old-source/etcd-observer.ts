@@ -200,15 +200,18 @@ export class EtcdObserver implements OldSourceObserver {
 }
 
 /** Continues with what an earlier process has seen at the promoted cluster. */
-async function resumeWrites(
+export async function resumeWrites(
   { config, logger }: Context,
-  { promotionId, openRevision, openMs = 0 }: OldSource,
+  { promotionId, openRevision, openMs = 0, isCurrent }: OldSource,
 ): Promise<WritesStart> {
   const file = evidenceFile(config.dataDir.evidence('promotedWrites'), PROMOTED_WRITES, logger);
   const stored = await file.load();
   return {
     times: stored?.promotionId === promotionId ? stored : { revision: openRevision },
     checkedMs: openMs > performance.timeOrigin ? openMs : undefined,
-    save: times => file.save({ ...times, promotionId }),
+    save: async times => {
+      // The observer runs until its next poll, but a failback deletes this direction's files at once.
+      if (isCurrent()) await file.save({ ...times, promotionId });
+    },
   };
 }

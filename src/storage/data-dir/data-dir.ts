@@ -247,16 +247,19 @@ export class DataDir {
 
   /**
    * Deletes the files of all directions but the one after `count` switchovers. The first
-   * direction's promotion marker stays, so that an older release refuses to start.
+   * direction's promotion marker stays, so that an older release refuses to start. So does the
+   * survey of clients, which is there for every direction.
    */
   async removeDirectionsExcept(count: number): Promise<void> {
+    const kept: readonly string[] = [NAMES.standbyPromoted, NAMES.clients];
     const isUnused = (name: string): boolean => {
       const [, number] = DIRECTION_FOLDER.exec(name) ?? [];
       if (number !== undefined) return Number(number) !== count;
-      return count > 0 && name !== NAMES.standbyPromoted && this.ownsFile(name);
+      return count > 0 && !kept.includes(name) && this.ownsFile(name);
     };
+    // The old source's observer may have a last write in flight.
     for (const name of (await readdir(this.root.path)).filter(isUnused))
-      await rm(join(this.root.path, name), { recursive: true, force: true });
+      await rm(join(this.root.path, name), { recursive: true, force: true, maxRetries: 3 });
   }
 
   /**
