@@ -28,6 +28,7 @@ import {
 import {
   failedOver,
   failedOverWithPassive,
+  failingBackWithWatches,
   interruptedFailback,
   interruptedStandbyPromotion,
   interruptedSwitchover,
@@ -39,7 +40,14 @@ import {
   withPassive,
   withTwoTimelines,
 } from './replica-recipes.ts';
-import { initialized, rehearsing, withBacklog } from './sample-steps.ts';
+import {
+  initialized,
+  interruptedGrace,
+  rehearsing,
+  withBacklog,
+  withClientFacts,
+  withGateway,
+} from './sample-steps.ts';
 import { programOf } from './surface.ts';
 
 interface Recipe extends Partial<Pick<Manifest, 'flags'>>, Pick<Manifest, 'configuration'> {
@@ -121,6 +129,16 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
   },
   init: { configuration: 'raft', record: initialized },
   'replica-init': { configuration: 'replica-adoption', record: initialized },
+  'client-facts': { configuration: 'raft', record: withClientFacts },
+  gateway: { configuration: 'raft', record: withGateway },
+  grace: { configuration: 'raft', record: interruptedGrace },
+  'replica-grace': { configuration: 'replica-switchover', record: interruptedGrace },
+  'replica-rehearsing-uncompacted': {
+    configuration: 'replica-switchover',
+    flags: ['--skip-compaction'],
+    record: rehearsing,
+  },
+  'failback-uncompacted': { configuration: 'replica-switchover', record: failingBackWithWatches },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;

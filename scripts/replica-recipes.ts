@@ -36,6 +36,13 @@ export function interruptedFailback(step: string): Recorder {
   };
 }
 
+/** Leaves a failback's report that says whether watches continue. */
+export async function failingBackWithWatches(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample, ['--skip-compaction']);
+  await failOver(sample);
+  await killDuring(sample, syncer, 'failback', 'seeding');
+}
+
 export function interruptedUndo(step: string): Recorder {
   return async sample => await killDuring(sample, await rehearse(sample), 'promote --undo', step);
 }

@@ -1,8 +1,9 @@
 // The steps that the recipes of record-samples.ts have in common.
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { freePort } from '../test/kit/ports.ts';
 import type { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 import { BULK, DATA, INIT_FILE, LEASE_TTL, LEASED, type Sample } from '../test/upgrade/sample.ts';
@@ -96,6 +97,42 @@ export async function initialized(sample: Sample): Promise<void> {
   interrupt.abort();
   const { exitCode, stderr } = await service;
   assert.equal(exitCode, 0, stderr);
+}
+
+/** Waits for a mirror's TTL page, and for the files from which restarts are predicted. */
+export async function withClientFacts(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample);
+  await until(async () => {
+    const keys = await sample.destination.keys('__etcd_syncer__/');
+    return [...keys.keys()].some(key => key.includes('/ttls/'));
+  }, 'the stored TTLs');
+  for (const name of ['clients.json', 'token-issuers.json'])
+    await until(() => existsSync(join(sample.dataDir(), name)), name);
+  await stop(syncer);
+}
+
+/** Kills the service during the grace of a failover that has skipped the compaction. */
+export async function interruptedGrace(sample: Sample): Promise<void> {
+  const options = ['--skip-compaction', '--lease-grace=600', `--lease-grace-prefix=${DATA}`];
+  const syncer = await replicate(sample, options);
+  await sample.source.stop();
+  await sample.operate(['promote', '--accept-loss', '--leases-in-background']);
+  await syncer.kill('SIGKILL');
+}
+
+/** Leaves the state of a gateway that has read a promotion's record. */
+export async function withGateway(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample);
+  await sample.operate(['promote', ...sample.promotionFlags]);
+  const flags = [`--data-dir=${sample.dataDir()}`, `--listen-addr=127.0.0.1:${await freePort()}`];
+  const interrupt = new AbortController();
+  const gateway = sample.command(['gateway', ...sample.clusterFlags, ...flags], interrupt.signal);
+  const file = join(sample.dataDir(), 'gateway/state.json');
+  await until(() => JSON.parse(readFileSync(file, 'utf8')).claim?.record.open, 'the stored record');
+  interrupt.abort();
+  const { exitCode, stderr } = await gateway;
+  assert.equal(exitCode, 0, stderr);
+  await syncer.kill('SIGTERM');
 }
 
 /** Returns once `readStep` returns the step, or after a minute. */
