@@ -51,6 +51,10 @@ test('a reverse pair is refused before it writes, and a chain is allowed unless 
   try {
     await lease.put('east/service').value('1');
     await until(async () => (await west.etcdctl(['get', 'east/service'])) !== '', 'the key');
+    await until(
+      async () => (await west.etcdctl(['get', '__etcd_syncer__/', '--prefix'])).includes('/ttls/'),
+      "the lease's stored TTL, which is the forward pair's last write",
+    );
     const before = [await dumpCluster(east), await dumpCluster(west)];
 
     await using proxyOfEast = await GrpcProxy.start({ programs, endpoints: east.endpoints });
