@@ -216,8 +216,9 @@ export class MirrorMode implements Mode {
         return 'prepare';
       case 'catching-up':
       case 'standby':
-      case 'promoted':
         return 'observe';
+      case 'promoted':
+        return 'finish';
       default:
         return undefined;
     }

@@ -160,6 +160,7 @@ for (const flag of ['--source=raft', '--source=watch']) {
       const moving = await logIn(source, 1_500);
       await command(planned);
       await expectRejected(standby, moving);
+      await expectRejected(standby, await logIn(source, 1_500));
       const returning = await logIn(standby, 900);
       await command(['failback', '--yes']);
       await syncer.until(

@@ -1,6 +1,6 @@
 import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { addRaftEntries, SMALL_INDEX_GAP } from '../../clusters/clients/tokens.ts';
+import { addRaftEntries, readRaftIndex, SMALL_INDEX_GAP } from '../../clusters/clients/tokens.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { failoverWith, storedOptions } from '../../server/promotion/options.ts';
@@ -55,8 +55,8 @@ export async function raiseIndex(
     const margin = Math.max(MIN_MARGIN, unseenMargin(facts)) + (isRaft ? 0 : INDEX_SLACK);
     const { bumpLimit } =
       request === FINISH_REQUEST ? failoverWith(storedOptions(context.config)) : request;
-    const added = await pad(promotion, gap, gap + margin, bumpLimit);
-    return compareIssuers(source, { ...standby, index: index + added });
+    const rise = await pad(promotion, { index, needed: gap, wanted: gap + margin }, bumpLimit);
+    return compareIssuers(source, { ...standby, index: index + rise });
   } catch (error) {
     signal.throwIfAborted();
     context.logger.warn(
@@ -81,11 +81,10 @@ async function findSource(
   };
 }
 
-/** Adds up to `wanted` entries, and returns how many. It gives up once `needed` is out of reach. */
+/** Raises the index by `wanted`, and returns how far it rose. It gives up once `needed` is out of reach. */
 async function pad(
   promotion: TokenPromotion,
-  needed: number,
-  wanted: number,
+  { index, needed, wanted }: Readonly<Record<'index' | 'needed' | 'wanted', number>>,
   limitSeconds: number,
 ): Promise<number> {
   const { client, onProgress, signal } = promotion;
@@ -96,6 +95,9 @@ async function pad(
     const count = Math.min(BATCH, wanted - done);
     await orAborted(addRaftEntries(client, count), signal);
     done += count;
+    // Other pairs may be raising the same standby's index.
+    if (done < wanted)
+      done = Math.max(done, ((await orAborted(readRaftIndex(client), signal)) ?? 0) - index);
     const projectedMs = (performance.now() - startedMs) * Math.max(1, needed / done);
     if (done >= SMALL_INDEX_GAP && projectedMs > limitSeconds * 1_000) break;
   }

@@ -1,10 +1,13 @@
-import { errorText } from '../../base/errors/errors.ts';
-import { createLogger } from '../../base/logger.ts';
-import { startRepeating } from '../../base/util/pause.ts';
 import { RateLimiter } from '../../base/util/rate-limiter.ts';
-import { addRaftEntries, MAX_INDEX_GAP, PADDING_RATE } from '../../clusters/clients/tokens.ts';
+import {
+  addRaftEntries,
+  MAX_INDEX_GAP,
+  PADDING_RATE,
+  readRaftIndex,
+} from '../../clusters/clients/tokens.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
-import { PairAccess } from '../../clusters/primary/pair-access.ts';
+import type { OpenDestination, PairAccess } from '../../clusters/primary/pair-access.ts';
+import { PairPoller } from '../../clusters/primary/pair-poller.ts';
 import type { Context } from '../../config/context.ts';
 import type { TokenStatus } from '../../server/restarts/types.ts';
 import {
@@ -19,11 +22,15 @@ import {
 
 const POLL_MS = 2_000;
 const BATCH = 100;
-/** The indexes are read again after this many entries. */
+/** The standby's index is read again after this many entries, since other pairs may raise it too. */
+const STRIDE = PADDING_RATE;
+/** The source's index is read again after this many. */
 const ROUND = 20 * PADDING_RATE;
+/** The total for a promoted cluster. An old source that keeps running must not load it without end. */
+export const LATE_ENTRIES = 100_000;
 
-/** `observe` adds no entries. */
-export type IndexDuty = 'observe' | 'prepare';
+/** `observe` adds no entries. `finish` covers the tokens that were issued too late for a promotion. */
+export type IndexDuty = 'observe' | 'prepare' | 'finish';
 
 interface KeeperHost {
   /** undefined while the clusters are not to be asked. */
@@ -33,25 +40,37 @@ interface KeeperHost {
 }
 
 /** Never exceeds the gap, or two pairs in opposite directions would drive each other's indexes up. */
-export function entriesToAdd(duty: IndexDuty | undefined, gap: number): number {
-  const isDue = duty === 'prepare' && gap > INDEX_SLACK && gap <= MAX_INDEX_GAP;
+export function entriesToAdd(duty: IndexDuty | undefined, gap: number, lateEntries = 0): number {
+  const isDue =
+    duty === 'prepare'
+      ? gap > INDEX_SLACK && gap <= MAX_INDEX_GAP
+      : duty === 'finish' && lateEntries + gap <= LATE_ENTRIES;
   return isDue ? Math.min(gap, ROUND) : 0;
 }
+
+const openStandby: OpenDestination = async context => {
+  const standby = destinationCluster(context);
+  const client = await standby.connect({ clusterId: await standby.storedId() });
+  return { client, [Symbol.dispose]: () => client.close() };
+};
 
 /** Keeps the standby's raft index close to the source's, so that a promotion has little left to add. */
 export class IndexKeeper {
   readonly #context: Context;
+  readonly #poller: PairPoller;
   readonly #host: KeeperHost;
   readonly #limiter = new RateLimiter(PADDING_RATE);
-  #access: PairAccess | undefined;
-  /** The destination that `#access` and `#issuers` are about. */
+  /** The destination that `#poller` and `#issuers` are about. */
   #endpoints = '';
   #issuers: Issuers | undefined;
   #saved = '';
+  /** Added since the promotion. */
+  #lateEntries = 0;
 
   /** @param context its configuration follows the direction */
   constructor(context: Context, host: KeeperHost) {
     this.#context = context;
+    this.#poller = new PairPoller(context, "level the clusters' raft indexes", openStandby);
     this.#host = host;
   }
 
@@ -61,13 +80,7 @@ export class IndexKeeper {
   }
 
   start(): AsyncDisposable {
-    const polling = startRepeating(signal => this.#poll(signal).catch(this.#logFailure), POLL_MS);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        await polling[Symbol.asyncDispose]();
-        this.#access?.[Symbol.dispose]();
-      },
-    };
+    return this.#poller.start(signal => this.#poll(signal), POLL_MS);
   }
 
   get #isCurrent(): boolean {
@@ -77,7 +90,7 @@ export class IndexKeeper {
   async #poll(signal: AbortSignal): Promise<void> {
     const sourceId = (await this.#context.config.dataDir.clusterId())?.toString(16);
     if (sourceId === undefined) return;
-    const access = (this.#isCurrent && this.#access) || (await this.#open());
+    const access = await this.#open();
     if (this.#issuers?.sourceId !== sourceId) this.#issuers = undefined;
     if (this.#host.duty() === undefined) return;
     const standby = await access.use('destination', readIssuer, signal);
@@ -85,33 +98,42 @@ export class IndexKeeper {
       standby.kind === 'none' ? UNKNOWN_ISSUER : await this.#readSource(access, signal);
     this.#issuers = { sourceId, source, standby };
     await this.#save(this.#issuers);
+    await this.#closeGap(access, this.#issuers, signal);
+  }
+
+  async #closeGap(access: PairAccess, issuers: Issuers, signal: AbortSignal): Promise<void> {
     const duty = this.#host.duty();
-    for (let left = entriesToAdd(duty, this.status?.index_gap ?? 0); left > 0; left -= BATCH) {
-      const count = Math.min(BATCH, left);
+    if (duty === 'prepare') this.#lateEntries = 0;
+    let { index = 0 } = issuers.standby;
+    const target = index + entriesToAdd(duty, this.status?.index_gap ?? 0, this.#lateEntries);
+    for (let added = 0; index < target; ) {
+      const count = Math.min(BATCH, target - index);
       await this.#limiter.take(count, signal);
       if (!this.#isCurrent || this.#host.duty() !== duty) return;
+      if (duty === 'finish') this.#lateEntries += count;
       await access.use('destination', client => addRaftEntries(client, count), signal);
+      added += count;
+      index += count;
+      if (added % STRIDE === 0)
+        index = Math.max(index, (await access.use('destination', readRaftIndex, signal)) ?? 0);
+      this.#issuers = { ...issuers, standby: { ...issuers.standby, index } };
     }
   }
 
   async #open(): Promise<PairAccess> {
-    const { config, environment } = this.#context;
-    this.#access?.[Symbol.dispose]();
-    // Replication logs the connection errors.
-    const logger = createLogger({ level: 'silent', format: 'json' });
-    this.#access = new PairAccess({ config, environment, logger }, async context => {
-      const standby = destinationCluster(context);
-      const client = await standby.connect({ clusterId: await standby.storedId() });
-      return { client, [Symbol.dispose]: () => client.close() };
-    });
-    this.#issuers = await issuersFile(this.#context).load();
-    this.#endpoints = config.destEndpoints.join();
-    return this.#access;
+    const { config } = this.#context;
+    if (!this.#isCurrent) {
+      this.#poller.disconnect();
+      this.#issuers = await issuersFile(this.#context).load();
+      this.#endpoints = config.destEndpoints.join();
+    }
+    return this.#poller.access(config);
   }
 
   async #readSource(access: PairAccess, signal: AbortSignal): Promise<Issuer> {
     const fresh =
-      access.hasSource && (await access.use('source', readIssuer, signal).catch(this.#logFailure));
+      access.hasSource &&
+      (await access.use('source', readIssuer, signal).catch(this.#poller.logFailure));
     if (fresh) return fresh;
     const last = this.#issuers?.source ?? UNKNOWN_ISSUER;
     return { ...last, index: Math.max(last.index ?? 0, this.#host.received() ?? 0) || undefined };
@@ -124,10 +146,4 @@ export class IndexKeeper {
     if (rounded !== this.#saved) await issuersFile(this.#context).save(issuers);
     this.#saved = rounded;
   }
-
-  readonly #logFailure = (error: unknown): undefined =>
-    void this.#context.logger.debug(
-      { reason: errorText(error) },
-      "could not level the clusters' raft indexes",
-    );
 }

@@ -1,14 +1,11 @@
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
-import { errorText } from '../../base/errors/errors.ts';
-import { createLogger } from '../../base/logger.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
-import { startRepeating } from '../../base/util/pause.ts';
 import { APPLICATIONS } from '../../clusters/clients/leased-keys.ts';
 import { surveyClients, surveyMirroredClients } from '../../clusters/clients/survey.ts';
 import { readTokenKind, TOKEN_KINDS } from '../../clusters/clients/tokens.ts';
 import { hasKubernetesKeys } from '../../clusters/kubernetes.ts';
-import { PairAccess } from '../../clusters/primary/pair-access.ts';
+import { PairPoller } from '../../clusters/primary/pair-poller.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
@@ -20,7 +17,7 @@ import { failoverWith } from '../promotion/options.ts';
 import { situationOf } from '../status/situation.ts';
 import type { Status } from '../status/status.ts';
 import { type Known, predictRestarts, revisionGapOf } from './facts.ts';
-import type { Clients } from './restarts.ts';
+import { type Clients, findLateRestarts } from './restarts.ts';
 import type { Restart } from './types.ts';
 
 const TICK_MS = 1_000;
@@ -103,17 +100,16 @@ interface Service {
 
 /** Surveys the primary's clients while it is up, and remembers them for the failover. */
 export class ClientWatch {
-  readonly #context: Context;
+  readonly #poller: PairPoller;
   readonly #service: Service;
   readonly #file: Evidence<Known>;
   #known: Known | undefined;
   #stage: string | undefined;
-  #access: PairAccess | undefined;
   #dueMs = 0;
   #surveys = 0;
 
   constructor(context: Context, service: Service) {
-    this.#context = context;
+    this.#poller = new PairPoller(context, 'survey the clients');
     this.#service = service;
     this.#file = clientsFile(context);
   }
@@ -122,8 +118,9 @@ export class ClientWatch {
     return this.#known?.clients ?? UNEXAMINED;
   }
 
-  /** Returns undefined before the first survey, and unless this instance has a standby to promote. */
+  /** A prediction needs a survey, and a standby that this instance can promote. */
   restartsIn(status: Status): readonly Restart[] | undefined {
+    if (situationOf(status) === 'promoted') return findLateRestarts(status.tokens);
     const hasStandby = ['following', 'rehearsing', 'unconnected'].includes(situationOf(status));
     if (this.#known === undefined || !hasStandby) return undefined;
     const known = { ...this.#known, revisionGap: this.#gapIn(status) };
@@ -132,24 +129,20 @@ export class ClientWatch {
 
   async start(): Promise<AsyncDisposable> {
     this.#known = await this.#file.load();
-    const polling = startRepeating(signal => this.#poll(signal).catch(this.#logFailure), TICK_MS);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        await polling[Symbol.asyncDispose]();
-        this.#access?.[Symbol.dispose]();
-      },
-    };
+    return this.#poller.start(signal => this.#poll(signal), TICK_MS);
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
     const status = this.#service.status();
     if (stageOf(status) !== this.#stage) {
-      this.#access?.[Symbol.dispose]();
-      [this.#access, this.#stage, this.#dueMs, this.#surveys] = [undefined, stageOf(status), 0, 0];
+      this.#poller.disconnect();
+      [this.#stage, this.#dueMs, this.#surveys] = [stageOf(status), 0, 0];
     }
     if (this.#stage === undefined || performance.now() < this.#dueMs) return;
     const revisionGap = this.#gapIn(status);
-    const survey = await this.#survey(revisionGap === 'high', signal).catch(this.#logFailure);
+    const survey = await this.#survey(revisionGap === 'high', signal).catch(
+      this.#poller.logFailure,
+    );
     this.#dueMs = performance.now() + surveyDelayMs(this.#surveys, survey?.requests ?? 0);
     this.#surveys += 1;
     const { clients, keys } = survey ?? this.#known ?? { clients: UNEXAMINED, keys: 0 };
@@ -165,9 +158,6 @@ export class ClientWatch {
 
   async #survey(hasHighRevision: boolean, signal: AbortSignal): Promise<Survey> {
     const config = await this.#service.currentConfig();
-    // Replication logs the connection errors.
-    const logger = createLogger({ level: 'silent', format: 'json' });
-    this.#access ??= new PairAccess({ ...this.#context, config, logger });
     // A replica's standby would forward the login, and each question about a lease.
     const side = config.mode === 'replica' ? 'source' : 'destination';
     const rewritesKeys = config.mode !== 'replica' && !hasHighRevision;
@@ -179,11 +169,8 @@ export class ClientWatch {
         keys: rewritesKeys ? await countMirroredKeys(client, config) : 0,
       };
     };
-    return await this.#access.use(side, read, signal, TIMEOUT_MS);
+    return await this.#poller.access(config).use(side, read, signal, TIMEOUT_MS);
   }
-
-  readonly #logFailure = (error: unknown): undefined =>
-    void this.#context.logger.debug({ reason: errorText(error) }, 'could not survey the clients');
 }
 
 /** Names the direction while a survey makes sense. ZooKeeper's clients all have to be changed anyway. */

@@ -11,7 +11,7 @@ import {
 } from '../../clusters/clients/tokens.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import type { PromotionRequest } from '../promotion/types.ts';
-import type { MirrorOutcome, Restart } from './types.ts';
+import type { MirrorOutcome, Restart, TokenStatus } from './types.ts';
 
 /* Decides which clients need a restart after a promotion (invariant 28), for `status` and `promote`. Pure. */
 
@@ -46,6 +46,14 @@ export function findRestarts(facts: RestartFacts): readonly Restart[] {
   const rules = [proxies, watchers, revisions, tokens, locks, registrations, discovery, unexamined];
   const found = rules.flatMap(rule => rule(facts) ?? []);
   return facts.isDone ? found.map(({ remedy: _remedy, ...restart }) => restart) : found;
+}
+
+/** For a promoted mirror, whose old source may still issue tokens. */
+export function findLateRestarts(tokens: TokenStatus | undefined): readonly Restart[] | undefined {
+  if (!tokens?.index_gap) return undefined;
+  const clients = 'clients that hang after a login at the old source';
+  const reason = `its raft index is ${formatCount(tokens.index_gap)} ahead of the new primary's`;
+  return [{ kind: 'tokens', clients, reason }];
 }
 
 /** True if a promotion can be expected to make this many requests within --bump-limit. */

@@ -14,7 +14,11 @@ const context = {
 };
 
 /** Fails over to a standby at index 100, whose requests fail after `capacity` entries. */
-async function failOver(received: number, request: Partial<PromotionRequest>, capacity = 1e9) {
+async function failOver(
+  received: number,
+  request: Partial<PromotionRequest>,
+  { capacity = 1e9, pairs = 1 } = {},
+) {
   let added = 0;
   const addRaftEntry = async (): Promise<void> => {
     if (added === capacity) throw new Error('no leader');
@@ -24,7 +28,7 @@ async function failOver(received: number, request: Partial<PromotionRequest>, ca
     user: 'root',
     currentToken: async () => 'token.90',
     readKeys: async () => ({}),
-    status: async () => ({ raftIndex: toLong(100) }),
+    status: async () => ({ raftIndex: toLong(100 + pairs * added) }),
     bulk: { addRaftEntry },
   };
   const tokens = await raiseIndex(context, {
@@ -47,10 +51,14 @@ test('gives up on a gap that is out of reach, and reports the rest', async () =>
   expect(await failOver(1e12 + 100, {})).toMatchObject({ added: 5_000, index_gap: 1e12 - 5_000 });
 });
 
+test('counts the entries that other pairs add meanwhile', async () => {
+  expect(await failOver(8_100, {}, { pairs: 3 })).toMatchObject({ added: 3_000, index_gap: 0 });
+});
+
 test('adds nothing in a dry run', async () => {
   expect(await failOver(3_100, { dryRun: true })).toMatchObject({ added: 0, index_gap: 3_000 });
 });
 
 test('reports an unknown gap instead of failing the promotion', async () => {
-  expect(await failOver(3_100, {}, 10)).toEqual({ added: 10, kind: 'simple' });
+  expect(await failOver(3_100, {}, { capacity: 10 })).toEqual({ added: 10, kind: 'simple' });
 });

@@ -1,6 +1,4 @@
 import { errorText } from '../../../base/errors/errors.ts';
-import { createLogger } from '../../../base/logger.ts';
-import { startRepeating } from '../../../base/util/pause.ts';
 import {
   type Claim,
   type ClusterView,
@@ -12,7 +10,8 @@ import {
   withoutSwitchedSource,
 } from '../../../clusters/primary/decide.ts';
 import { raiseHighestEpoch, readHighestEpoch } from '../../../clusters/primary/highest-epoch.ts';
-import { type OpenDestination, PairAccess } from '../../../clusters/primary/pair-access.ts';
+import type { OpenDestination, PairAccess } from '../../../clusters/primary/pair-access.ts';
+import { PairPoller } from '../../../clusters/primary/pair-poller.ts';
 import {
   findProblem,
   hasLost,
@@ -38,16 +37,17 @@ interface Service {
 /** Reads the primary record for /status, and writes one that an earlier release has left unwritten. */
 export class PrimaryWatch {
   readonly #context: Context;
+  readonly #poller: PairPoller;
   readonly #service: Service;
   /** The last winner. Its side has a meaning only in the direction in which it was read. */
   #remembered: (Claim & { readonly reversals: number }) | undefined;
   /** Nothing else that was read in one stage is used in the next. */
   #stage: string | undefined;
-  #access: PairAccess | undefined;
   #status: PrimaryStatus | undefined;
 
   constructor(context: Context, service: Service) {
     this.#context = context;
+    this.#poller = new PairPoller(context, 'check the primary record', service.openDestination);
     this.#service = service;
   }
 
@@ -56,13 +56,7 @@ export class PrimaryWatch {
   }
 
   start(): AsyncDisposable {
-    const polling = startRepeating(signal => this.#poll(signal).catch(this.#logFailure), POLL_MS);
-    return {
-      [Symbol.asyncDispose]: async () => {
-        await polling[Symbol.asyncDispose]();
-        this.#access?.[Symbol.dispose]();
-      },
-    };
+    return this.#poller.start(signal => this.#poll(signal), POLL_MS);
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
@@ -71,11 +65,7 @@ export class PrimaryWatch {
     const facts = factsOf(status);
     if (facts === undefined) return;
     const config = await this.#service.currentConfig();
-    // Replication logs the connection errors.
-    this.#access ??= new PairAccess(
-      { ...this.#context, config, logger: createLogger({ level: 'silent', format: 'json' }) },
-      this.#service.openDestination,
-    );
+    const access = this.#poller.access(config);
     const clusterIds = {
       source: (await config.dataDir.clusterId()) ?? idOf(status.source.cluster_id),
       destination: idOf(status.destination.cluster_id),
@@ -89,7 +79,7 @@ export class PrimaryWatch {
       facts.primary === 'destination'
         ? await this.#service.readPromotion?.(config.dataDir)
         : undefined;
-    const pair = withoutSwitchedSource(await this.#read(this.#access, known, facts, signal));
+    const pair = withoutSwitchedSource(await this.#read(access, known, facts, signal));
     if (stageOf(this.#service.status()) !== this.#stage) return;
     if (this.#remembered?.reversals !== facts.reversals) this.#remembered = undefined;
     const before = this.#remembered;
@@ -104,7 +94,7 @@ export class PrimaryWatch {
       : planRepair(pair, { ...facts, clusterIds, highestEpoch, promotion });
     if (repair !== undefined) {
       try {
-        const { epoch } = await this.#access.write(repair.at, repair.record, signal);
+        const { epoch } = await access.write(repair.at, repair.record, signal);
         return this.#context.logger.info({ epoch }, 'wrote the missing primary record');
       } catch (error) {
         signal.throwIfAborted();
@@ -117,8 +107,8 @@ export class PrimaryWatch {
   }
 
   #enter(stage: string): void {
-    this.#access?.[Symbol.dispose]();
-    this.#access = this.#status = undefined;
+    this.#poller.disconnect();
+    this.#status = undefined;
     this.#stage = stage;
   }
 
@@ -141,12 +131,15 @@ export class PrimaryWatch {
     if (facts.primary === 'destination') {
       // A lost source would delay the first result.
       if (this.#status === undefined && decidePrimary(pair).primary === 'destination') return pair;
-      return { ...pair, source: (await readSource().catch(this.#logFailure)) ?? known.source };
+      return {
+        ...pair,
+        source: (await readSource().catch(this.#poller.logFailure)) ?? known.source,
+      };
     }
     if (facts.reversals > 0) return { ...pair, source: await readSource() };
     // A mirror that was never promoted has no reason to ask its source.
     if (pair.destination.records.length === 0) return pair;
-    return { ...pair, source: (await readSource().catch(this.#logFailure)) ?? known.source };
+    return { ...pair, source: (await readSource().catch(this.#poller.logFailure)) ?? known.source };
   }
 
   #publish(decision: PrimaryDecision, problem: string | undefined): void {
@@ -160,12 +153,6 @@ export class PrimaryWatch {
     };
     this.#status = (record ?? problem) ? { ...named, open, conflict, problem } : undefined;
   }
-
-  readonly #logFailure = (error: unknown): undefined =>
-    void this.#context.logger.debug(
-      { reason: errorText(error) },
-      'could not check the primary record',
-    );
 }
 
 function stageOf(status: Status): string {
