@@ -1,0 +1,43 @@
+// @module-tag nightly
+
+import { readFileSync } from 'node:fs';
+import { createSecureContext } from 'node:tls';
+import { expect, test } from 'vitest';
+import { isGatewayAt } from '../../src/gateway/forwarding/loop-probe.ts';
+import { addressOf } from '../../src/gateway/settings.ts';
+import { availableReleases } from '../kit/binaries.ts';
+import { Authority, CertificateFolder } from '../kit/certs.ts';
+import { EtcdCluster } from '../kit/cluster.ts';
+
+test.for(await availableReleases())(
+  'etcd $version answers a probe, and logs no complaint',
+  async (programs, { signal }) => {
+    using folder = new CertificateFolder();
+    const authority = await Authority.create('ca');
+    const ca = folder.write('ca.crt', authority.pem);
+    const { cert, key } = await folder.issue(authority, 'etcd', { name: 'etcd' });
+    const client = [
+      `--cert-file=${cert}`,
+      `--key-file=${key}`,
+      '--client-cert-auth',
+      `--trusted-ca-file=${ca}`,
+    ];
+    const ctlFlags = [`--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`];
+    const secure = createSecureContext({
+      ca: authority.pem,
+      cert: readFileSync(cert),
+      key: readFileSync(key),
+    });
+    for (const tls of [undefined, secure]) {
+      await using cluster = await EtcdCluster.start({
+        programs,
+        ...(tls && { ctlFlags, tls: { client } }),
+      });
+      const member = cluster.members[0]!;
+      const logged = member.log().length;
+      expect(await isGatewayAt(addressOf(cluster.endpoints[0]!), tls, signal)).toBe(false);
+      await cluster.etcdctl(['put', 'a', '1']);
+      expect(member.log().slice(logged)).not.toMatch(/rejected|http2|transport/i);
+    }
+  },
+);
