@@ -38,7 +38,7 @@ export interface LoadOptions {
   readonly valueBytes?: number;
   /** Matches the errors that the test itself causes, which do not count as failures. */
   readonly expectedErrors?: RegExp;
-  /** The folder of the updated keys. The default, `registry`, makes the data count as Kubernetes'. */
+  /** The folder of the updated keys; `registry` by default. */
   readonly updateFolder?: string;
 }
 

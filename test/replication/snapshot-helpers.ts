@@ -98,8 +98,8 @@ export class DeleteWatch {
   }
 
   /**
-   * Returns the keys deleted so far. Writes a marker and waits for its event, so that none is still
-   * in flight.
+   * Returns the keys deleted so far, except for pages of stored TTLs. Writes a marker and waits for its
+   * event, so that none is still in flight.
    */
   async deletedSoFar(): Promise<readonly string[]> {
     const seen = new Promise<void>(resolve => {
@@ -110,7 +110,7 @@ export class DeleteWatch {
     await this.#client.put('watched').value('up to here');
     await seen;
     await this.#client.delete().key('watched');
-    return this.deleted.filter(key => key !== 'watched');
+    return this.deleted.filter(key => key !== 'watched' && !key.includes('/ttls/'));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
