@@ -1,8 +1,7 @@
 import { once } from 'node:events';
-import { isIP, type Socket } from 'node:net';
-import { connect, type SecureContext } from 'node:tls';
+import type { SecureContext } from 'node:tls';
 import { systemCode } from '../../base/errors/errors.ts';
-import { type Address, dial } from './targets.ts';
+import { type Address, dial, dialTls } from './targets.ts';
 
 /*
  * How gateways recognize each other behind any load balancer. A probe is a valid HTTP/2 connection with
@@ -34,8 +33,7 @@ export async function isGatewayAt(
   tls: SecureContext | undefined,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const plain = dial(address);
-  const socket = tls === undefined ? plain : secure(plain, address.host, tls);
+  const socket = tls === undefined ? dial(address) : dialTls(address, tls, ['h2', PROTOCOL]);
   const giveUp = (): void => void socket.destroy(new Error('no response'));
   // An error after the response changes nothing.
   socket.on('error', () => undefined).on('end', giveUp);
@@ -53,9 +51,4 @@ export async function isGatewayAt(
     if (systemCode(error) === PROBE_REPLY_CODE) return true;
     throw error;
   }
-}
-
-function secure(socket: Socket, host: string, secureContext: SecureContext): Socket {
-  const servername = isIP(host) ? undefined : host;
-  return connect({ socket, host, servername, secureContext, ALPNProtocols: ['h2', PROTOCOL] });
 }

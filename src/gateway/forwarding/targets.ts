@@ -1,4 +1,5 @@
-import { connect, type OnReadOpts, type Socket } from 'node:net';
+import { connect, isIP, type OnReadOpts, type Socket } from 'node:net';
+import { connect as connectTls, type SecureContext } from 'node:tls';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { lookupRotated } from '../../base/net/lookup.ts';
@@ -45,6 +46,16 @@ export function dial({ host, port }: Address, onread?: OnReadOpts): Socket {
     socket.off('connect', settled).off('close', settled);
   };
   return socket.on('connect', settled).on('close', settled);
+}
+
+export function dialTls(
+  address: Address,
+  secureContext: SecureContext,
+  protocols: string[],
+): Socket {
+  const { host } = address;
+  const names = { host, servername: isIP(host) ? undefined : host };
+  return connectTls({ socket: dial(address), ...names, secureContext, ALPNProtocols: protocols });
 }
 
 /**
