@@ -8,9 +8,9 @@ import { SOURCE_KINDS } from '../base/model/position.ts';
 import { HEX_ID, lenient, NATURAL, validItems } from '../base/util/stored-json.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';
-import { keysUnder } from '../etcd/client/prefix.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../etcd/wire/txn-encode.ts';
+import { isCheckpointName, readOwnKeys } from './own-keys.ts';
 import type { Checkpoint, Opening, OpeningProgress } from './types.ts';
 
 /*
@@ -361,10 +361,9 @@ export async function readCheckpoints(
   client: Pick<EtcdClient, 'range'>,
   prefix: ByteString,
 ): Promise<readonly ExistingCheckpoint[]> {
-  const { kvs } = await client.range(keysUnder(prefix));
-  return (kvs ?? []).flatMap(({ key, value, version }) => {
+  const { kvs } = await readOwnKeys(client, prefix, isCheckpointName);
+  return kvs.flatMap(({ key, value, version }) => {
     const checkpoint = tryDecodeCheckpoint(value ?? EMPTY_BYTES);
-    // The prefix also holds the keys of --ha instances.
     if (checkpoint === undefined) return [];
     const isAtItsKey =
       toByteString(key ?? EMPTY_BYTES) === checkpointKey(prefix, checkpoint.clusterId);

@@ -7,8 +7,8 @@ import {
 } from '../base/model/bytes.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId, toNumber } from '../etcd/client/int64.ts';
-import { keysUnder } from '../etcd/client/prefix.ts';
 import { tryDecodeCheckpoint } from './checkpoint.ts';
+import { isCheckpointName, readOwnKeys } from './own-keys.ts';
 import type { Checkpoint } from './types.ts';
 
 /*
@@ -32,7 +32,7 @@ export function checkpointsAmong(
   prefix: ByteString,
 ): readonly Checkpoint[] {
   return [...rows]
-    .filter(({ key }) => /^[0-9a-f]+$/.test(toByteString(key ?? EMPTY_BYTES).slice(prefix.length)))
+    .filter(({ key }) => isCheckpointName(toByteString(key ?? EMPTY_BYTES).slice(prefix.length)))
     .flatMap(({ value }) => tryDecodeCheckpoint(value ?? EMPTY_BYTES) ?? []);
 }
 
@@ -101,10 +101,10 @@ export async function readClusterCheckpoints(
   checkpointPrefix: string,
 ): Promise<ClusterCheckpoints> {
   const prefix = utf8ToByteString(checkpointPrefix);
-  const { header, kvs } = await client.range(keysUnder(prefix));
+  const { header, kvs } = await readOwnKeys(client, prefix, isCheckpointName);
   return {
     clusterId: toId(header?.cluster_id),
     revision: toNumber(header?.revision),
-    checkpoints: checkpointsAmong(kvs ?? [], prefix),
+    checkpoints: checkpointsAmong(kvs, prefix),
   };
 }

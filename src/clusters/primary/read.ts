@@ -1,24 +1,17 @@
 import * as z from 'zod';
-import { SyncerError } from '../../base/errors/errors.ts';
-import {
-  type ByteString,
-  EMPTY_BYTES,
-  toByteString,
-  utf8ToByteString,
-} from '../../base/model/bytes.ts';
+import { EMPTY_BYTES, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
 import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
 import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { readOwnKeys } from '../../checkpoint/own-keys.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isEtcdError, unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
-import { keysUnder } from '../../etcd/client/prefix.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
 import type { ClusterView, Following } from './decide.ts';
 import { decodePrimaryRecord, type PrimaryRecord, type Roles } from './record.ts';
 
 const MAX_KEYS = 10_000;
-const MAX_SINGLE_READS = 32;
 const ID = '([0-9a-f]{1,16})';
 const RECORD_NAME = new RegExp(`^primary/${ID}-${ID}$`);
 const CHECKPOINT_NAME = new RegExp(`^${ID}$`);
@@ -45,7 +38,7 @@ export async function readClusterView(
   // A promotion writes its key before it removes the virtual members, so this order misses neither.
   const follows = await readVirtualLeader(client, members ?? (await client.memberList()).members);
   const prefix = utf8ToByteString(checkpointPrefix);
-  const { header, kvs } = await readRoleKeys(client, prefix);
+  const { header, kvs } = await readOwnKeys(client, prefix, tellsRole, MAX_KEYS);
   const clusterId = toId(header?.cluster_id);
   const records: PrimaryRecord[] = [];
   const unreadable: Roles[] = [];
@@ -66,31 +59,6 @@ export async function readClusterView(
     }
   }
   return { clusterId, records, unreadable, follows, term: toNumber(header?.raft_term) };
-}
-
-/** Reads at one revision, and avoids the values of a mirror's TTL pages, which grow with its leases. */
-async function readRoleKeys(
-  client: Reader,
-  prefix: ByteString,
-): Promise<Pick<pb.RangeResponse, 'header' | 'kvs'>> {
-  const all = { ...keysUnder(prefix), limit: MAX_KEYS };
-  const { header, kvs, more } = await client.range({ ...all, keys_only: true });
-  if (more) {
-    const text = `there are more than ${MAX_KEYS} keys under --checkpoint-prefix, which must not contain an application's keys`;
-    throw new SyncerError('CONFIG_INVALID', text);
-  }
-  const keys = kvs
-    .map(({ key }) => key ?? EMPTY_BYTES)
-    .filter(key => tellsRole(toByteString(key).slice(prefix.length)));
-  if (keys.length > MAX_SINGLE_READS) return client.range(all);
-  const revision = toNumber(header?.revision);
-  try {
-    const responses = await Promise.all(keys.map(key => client.range({ key, revision })));
-    return { header: header ?? null, kvs: responses.flatMap(response => response.kvs) };
-  } catch (error) {
-    if (!isEtcdError(error, 'has been compacted')) throw error;
-    return client.range(all);
-  }
 }
 
 function tellsRole(name: string): boolean {

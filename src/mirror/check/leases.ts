@@ -1,10 +1,11 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
+import { readOwnKeys } from '../../checkpoint/own-keys.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { toBigInt } from '../../etcd/client/int64.ts';
 import { leaseIds, leaseKeys, leaseTimes, visibleLeaseIds } from '../../etcd/client/leases.ts';
-import { keysUnder } from '../../etcd/client/prefix.ts';
+import { isTtlPage } from '../writer/leases/ttl-pages.ts';
 import { formatLeaseId } from './key-check.ts';
 import type { Pace } from './pace.ts';
 import type { RetryBudget } from './retry-budget.ts';
@@ -163,6 +164,7 @@ async function syncerLeases(
   destination: Pick<EtcdClient, 'range'>,
   checkpointPrefix: ByteString,
 ): Promise<ReadonlySet<bigint>> {
-  const { kvs } = await destination.range(keysUnder(checkpointPrefix));
-  return new Set((kvs ?? []).map(({ lease }) => toBigInt(lease)));
+  // A keys-only read would not do, because etcd 3.7 omits the leases from it.
+  const { kvs } = await readOwnKeys(destination, checkpointPrefix, name => !isTtlPage(name));
+  return new Set(kvs.map(({ lease }) => toBigInt(lease)));
 }

@@ -7,6 +7,7 @@ import { etcdserverpb as pb } from '../../../src/etcd/wire/generated/rpc.js';
 import { compareLeases } from '../../../src/mirror/check/leases.ts';
 import { paceOf } from '../../../src/mirror/check/pace.ts';
 import { RetryBudget } from '../../../src/mirror/check/retry-budget.ts';
+import { fakeKeys } from '../../checkpoint/fake-keys.ts';
 
 /** A lagging member that knows only lease 1 until a linearizable read makes it catch up. */
 function lagging(readable: string) {
@@ -80,3 +81,21 @@ test.each([
     ]);
   },
 );
+
+test("recognizes etcd-syncer's own lease without fetching the TTL pages", async () => {
+  const signal = new AbortController().signal;
+  const keys = fakeKeys({ 'cp/a/leader': { lease: toLong(1n) }, 'cp/a/ttls/0': {} });
+  const { differences } = await compareLeases({
+    source: { ...lagging('b/'), leases: async () => new pb.LeaseLeasesResponse() },
+    sourcePrefix: bytes('b/'),
+    destination: { ...lagging('cp/'), ...keys },
+    checkpointPrefix: bytes('cp/'),
+    keepsForeign: false,
+    share: 1,
+    seed: 0,
+    pace: paceOf({ maxRate: 0, maxLoad: 1, isBehind: async () => false, signal }),
+    retryBudget: new RetryBudget(createLogger({ level: 'fatal', format: 'json' }), signal, 0),
+  });
+  expect(differences).toEqual([]);
+  expect(keys.fetched).toEqual(['cp/a/leader']);
+});
