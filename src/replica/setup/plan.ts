@@ -90,7 +90,7 @@ export async function planAdoption(context: Context, options: PlanOptions): Prom
   const isStandby = members.some(isVirtual);
   const { destination, overruled, ...found }: Inspection = isStandby
     ? await inspectStandby(context, options, source)
-    : await inspectOrdinary(context, options, source, client);
+    : await inspectOrdinary(context, options, source, access);
   await client.requireRoot();
   await requireVersions(access, source, await versionsOf(peers.http, found.cluster.real));
   if (context.config.forwardWrites) requireDistinctIdSuffixes(found.cluster, source.members);
@@ -124,16 +124,19 @@ async function readSource({ config }: Context, client: EtcdClient): Promise<Sour
 async function inspectOrdinary(
   context: Context,
   { view: { clusterId, members: real }, peers, request, signal }: PlanOptions,
-  source: Source,
-  sourceClient: EtcdClient,
+  source: Source & ClusterView,
+  access: SourceAccess,
 ): Promise<Inspection> {
+  const sourceClient = required(access.client, "the source's client");
   const ports = new PeerPorts(peers.http, clusterId, context.logger);
   const failures = await Promise.all(real.map(member => findFailure(ports, member, real)));
   const working = real.filter((_, i) => failures[i] === undefined);
-  const notReady = waitingFor(
-    `all members of the destination: ${failures.filter(Boolean).join('; ')}`,
-  );
-  if (working.length === 0) throw notReady;
+  const throwNotReady = async (): Promise<never> => {
+    // A healthy member that runs etcd 3.4 also fails the probe, and waiting would not help.
+    await requireVersions(access, source, await versionsOf(peers.http, real));
+    throw waitingFor(`all members of the destination: ${failures.filter(Boolean).join('; ')}`);
+  };
+  if (working.length === 0) await throwNotReady();
 
   using clients = await logIn(context, peers, working);
   const { client } = required(clients.all[0], "a member's client");
@@ -157,7 +160,7 @@ async function inspectOrdinary(
       `${objection.reason}: only if clients use the source instead, run \`etcd-syncer promote --confirm-primary=${formatId(source.clusterId)}\``,
     ...findDataBlockers(source, destination, request),
   );
-  if (working.length < real.length) throw notReady;
+  if (working.length < real.length) await throwNotReady();
 
   const urls = standbyAdvertiseUrls(context.config);
   const virtual = adoptionMembers(await nextReservation(ports, real), real, urls);

@@ -28,6 +28,14 @@ test('a wrong or unfit destination is refused, and both clusters stay as they we
   await pair.expectRefusal(instance, 'not empty (writes up to revision 2', 'run');
 });
 
+test('a destination that runs etcd 3.4 is refused for its version', async () => {
+  await using pair = await OrdinaryPair.start({ programs }, { programs: await binariesFor('3.4') });
+  const instance = await pair.createInstance();
+  await pair.a.etcdctl(['put', 'production', 'x']);
+  await pair.expectRefusal(instance, 'the standby runs 3.4.', 'adopt', '--yes');
+  await pair.expectRefusal(instance, 'the standby runs 3.4.', 'run');
+});
+
 test('a write during the adoption survives, and the cluster is given back', async () => {
   await using pair = await OrdinaryPair.start({ programs });
   const { a, b } = pair;
