@@ -39,8 +39,13 @@ const ADDRESS_FIELD = /"(?:Addr|endpoints|host)"\s*:/;
 const MAX_PREFIX_DEPTH = 16;
 
 /** etcd's locks and elections name each holder's or waiter's key after its lease: NAME/HEX_ID. */
-export function isLockKey(key: ByteString, lease: bigint): boolean {
+export function isNamedLikeLock(key: ByteString, lease: bigint): boolean {
   return key.endsWith(`/${lease.toString(16)}`);
+}
+
+/** Some registries use a lock's kind of name, so this also needs `values`, as `classifyLeasedKeys` does. */
+export function isLock(key: LeasedKey, values: ReadonlyMap<ByteString, string>): boolean {
+  return useOf(key, values.get(folderOf(key.key))).list === 'locks';
 }
 
 /** Decides by the name alone. See `LeaseUses.leaders`. */
@@ -50,7 +55,7 @@ export function isLeaderKey(key: LeasedKey): boolean {
 
 /** True if the name alone does not say what the key is for. */
 export function needsValue({ key, lease }: LeasedKey): boolean {
-  return isLockKey(key, lease) || MEMBER_KEY.test(key);
+  return isNamedLikeLock(key, lease) || MEMBER_KEY.test(key);
 }
 
 /** A key without a slash is its own folder. */
@@ -81,7 +86,7 @@ export function classifyLeasedKeys(
 }
 
 function useOf({ key, lease }: LeasedKey, value = ''): Use {
-  if (isLockKey(key, lease)) {
+  if (isNamedLikeLock(key, lease)) {
     if (key.includes('/core/lock/')) return { list: 'locks', application: 'Vault' };
     const isRegistration = ADDRESS_FIELD.test(value) && !LEADER_KEY.test(key);
     return { list: isRegistration ? 'registrations' : 'locks' };

@@ -1,22 +1,12 @@
-import {
-  type ByteString,
-  EMPTY_BYTES,
-  fromByteString,
-  toByteString,
-} from '../../base/model/bytes.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { leaseDetails, leaseIds } from '../../etcd/client/leases.ts';
 import { DEFAULT_NAMESPACE_KEY, KUBERNETES_PREFIX } from '../kubernetes.ts';
-import {
-  classifyLeasedKeys,
-  folderOf,
-  type LeasedKey,
-  type LeaseUses,
-  needsValue,
-} from './leased-keys.ts';
+import { classifyLeasedKeys, isLock, type LeasedKey, type LeaseUses } from './leased-keys.ts';
+import { readValue, sampleValues } from './sample-values.ts';
 
 /* Finds out what a cluster's clients use it for. It reads no range, and adds no raft entry. */
 
@@ -24,10 +14,8 @@ const MAX_LEASES = 2_000;
 const MAX_KEYS = 20_000;
 /** Listing this many keys costs about as much as one more request. */
 const KEYS_PER_REQUEST = 20;
-const MAX_VALUES = 200;
-const MAX_VALUE_BYTES = 4_096;
 const IN_FLIGHT = 8;
-/** A longer lease expires data, or outlasts a failover anyway. */
+/** A longer lease expires data, or outlasts a failover anyway. Only its locks matter. */
 const MAX_SESSION_SECONDS = 600;
 /** Without high availability, Vault takes no lock. */
 const VAULT_KEY = '/vault/core/seal-config' as ByteString;
@@ -42,6 +30,10 @@ export interface ClientSurvey extends LeaseUses {
 interface SurveyResult extends ClientSurvey {
   /** Roughly what the survey has cost the cluster. */
   readonly requests: number;
+}
+
+interface FoundKey extends LeasedKey {
+  readonly ttl: number;
 }
 
 /** How the surveyed cluster holds the pair's data. The functions return undefined for other keys. */
@@ -78,17 +70,15 @@ async function survey(client: EtcdClient, view: View): Promise<SurveyResult> {
   };
   const isKubernetes = await has(DEFAULT_NAMESPACE_KEY);
   const ignored = isKubernetes ? view.fromSource(KUBERNETES_PREFIX) : undefined;
-  const { found, isPartial, requests } = await sampleLeasedKeys(client, view.maxTtl);
-  const keys: LeasedKey[] = [];
-  const values = new Map<ByteString, string>();
-  for (const each of found) {
+  const { found, isPartial, requests } = await sampleLeasedKeys(client);
+  const keys = found.flatMap(each => {
     const key = view.toStandby(each.key);
-    if (key === undefined || (ignored !== undefined && each.key.startsWith(ignored))) continue;
-    keys.push({ key, lease: each.lease });
-    if (needsValue(each) && !values.has(folderOf(key)) && values.size < MAX_VALUES)
-      values.set(folderOf(key), (await readValue(client, each.key)) ?? '');
-  }
-  const uses = classifyLeasedKeys(keys, values);
+    if (key === undefined || (ignored !== undefined && each.key.startsWith(ignored))) return [];
+    return { ...each, key, surveyedKey: each.key };
+  });
+  const values = await sampleValues(keys, ({ surveyedKey }) => readValue(client, surveyedKey));
+  const relevant = keys.filter(each => each.ttl <= view.maxTtl || isLock(each, values));
+  const uses = classifyLeasedKeys(relevant, values);
   const applications = new Set(uses.applications);
   if (await has(VAULT_KEY)) applications.add('Vault');
   return {
@@ -102,14 +92,11 @@ async function survey(client: EtcdClient, view: View): Promise<SurveyResult> {
 
 async function sampleLeasedKeys(
   client: EtcdClient,
-  maxTtl: number,
-): Promise<
-  { readonly found: readonly LeasedKey[] } & Pick<SurveyResult, 'isPartial' | 'requests'>
-> {
+): Promise<{ readonly found: readonly FoundKey[] } & Pick<SurveyResult, 'isPartial' | 'requests'>> {
   const ids = await unlessDenied(leaseIds(client));
   if (ids === undefined) return { found: [], isPartial: true, requests: 1 };
   const stride = Math.ceil(ids.length / MAX_LEASES);
-  const found: LeasedKey[] = [];
+  const found: FoundKey[] = [];
   let isPartial = stride > 1;
   let keysLeft = MAX_KEYS;
   const sample = ids.filter((_, i) => i % stride === 0);
@@ -118,16 +105,7 @@ async function sampleLeasedKeys(
     const keys = details?.keys.slice(0, keysLeft) ?? [];
     isPartial ||= keys.length !== details?.keys.length;
     keysLeft -= keys.length;
-    if (details && details.granted <= maxTtl) for (const key of keys) found.push({ key, lease });
+    if (details) for (const key of keys) found.push({ key, lease, ttl: details.granted });
   });
   return { found, isPartial, requests: sample.length + (MAX_KEYS - keysLeft) / KEYS_PER_REQUEST };
-}
-
-/** Returns the start of the value, or undefined if the key is missing or may not be read. */
-async function readValue(client: EtcdClient, key: ByteString): Promise<string | undefined> {
-  const response = await unlessDenied(
-    client.range({ key: fromByteString(key), serializable: true }),
-  );
-  const [found] = response?.kvs ?? [];
-  return found && toByteString((found.value ?? EMPTY_BYTES).subarray(0, MAX_VALUE_BYTES));
 }

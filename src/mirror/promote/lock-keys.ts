@@ -2,7 +2,8 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { yieldTurn } from '../../base/util/yield-turn.ts';
-import { isLockKey } from '../../clusters/clients/leased-keys.ts';
+import { isLock, isNamedLikeLock, type LeasedKey } from '../../clusters/clients/leased-keys.ts';
+import { sampleValues } from '../../clusters/clients/sample-values.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import type { LockKeys, PromotionIssue } from '../../server/promotion/types.ts';
 import { NAMED_LIKE_A_LOCK } from '../../server/restarts/types.ts';
@@ -14,21 +15,19 @@ const MAX_KEYS_PER_LEASE = 1_000;
 const SLICE_MS = 2;
 const KEY_CHARACTERS = 80;
 
-/** Searches the replicated keys, without reading their values. Returns undefined if none is found. */
+/** Searches the replicated keys in the local state. Returns undefined if none is found. */
 export async function findLockKeys(
-  state: Pick<ConfirmedState, 'leases' | 'scanAttachments'>,
+  state: Pick<ConfirmedState, 'leases' | 'scanAttachments' | 'getKey'>,
   filter: Pick<KeyFilter, 'map'>,
 ): Promise<LockKeys | undefined> {
-  let count = 0;
-  let example: ByteString | undefined;
+  const candidates: (LeasedKey & { readonly sourceKey: ByteString })[] = [];
   let sliceStartedMs = performance.now();
   // Copied, because a store cursor must not stay open while other work runs.
   for (const [id] of [...state.leases()]) {
     let scanned = 0;
     for (const key of state.scanAttachments(id)) {
-      const mapped = isLockKey(key, id) ? filter.map(key) : undefined;
-      if (mapped !== undefined) count += 1;
-      example ??= mapped;
+      const mapped = isNamedLikeLock(key, id) ? filter.map(key) : undefined;
+      if (mapped !== undefined) candidates.push({ key: mapped, lease: id, sourceKey: key });
       scanned += 1;
       if (scanned === MAX_KEYS_PER_LEASE) break;
     }
@@ -36,7 +35,17 @@ export async function findLockKeys(
     await yieldTurn();
     sliceStartedMs = performance.now();
   }
-  return example === undefined ? undefined : { count, example };
+  return await locksAmong(candidates, async ({ sourceKey }) => state.getKey(sourceKey)?.value);
+}
+
+/** Tells locks from registrations as the survey for `status` and `init` does. */
+export async function locksAmong<Key extends LeasedKey>(
+  candidates: readonly Key[],
+  read: (key: Key) => Promise<Uint8Array | undefined>,
+): Promise<LockKeys | undefined> {
+  const values = await sampleValues(candidates, read);
+  const locks = candidates.filter(key => isLock(key, values));
+  return locks[0] && { count: locks.length, example: locks[0].key };
 }
 
 /** Locks order their waiters by create revision, which keys written in one batch have in common. */

@@ -1,8 +1,13 @@
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { surveyClients, surveyMirroredClients } from '../../../src/clusters/clients/survey.ts';
 import { keyFilterOf } from '../../../src/config/key-filter.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
+import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../../src/etcd/client/int64.ts';
 import { findLockKeys } from '../../../src/mirror/promote/lock-keys.ts';
+import { inspectLeases } from '../../../src/mirror/promote/standby-only/standby-leases.ts';
+import { fakeKeys } from '../../checkpoint/fake-keys.ts';
 
 const KEYS = new Map([
   [0xabcn, ['a/lock/abc', 'a/other-lease/def', 'a/suffix/1abc']],
@@ -13,6 +18,7 @@ function search(flags: GivenFlags) {
   const state = {
     leases: () => [...KEYS.keys()].map(id => [id, { ttl: 10, remainingTtl: 0 }] as const),
     scanAttachments: (id: bigint) => KEYS.get(id) as ByteString[],
+    getKey: () => undefined,
   };
   return findLockKeys(state, keyFilterOf(loadConfig(flags, {})));
 }
@@ -27,4 +33,34 @@ test('reports only replicated keys, by their names at the destination', async ()
     count: 1,
     example: 'copy/election/def',
   });
+});
+
+test.each([
+  ['a lock', 'jobs/abc', '', 10, 1],
+  ['a lock with a long lease', 'jobs/abc', '', 86_400, 1],
+  ['a registration that is named like a lock', 'shop/abc', '{"Addr":"a:1"}', 10, undefined],
+  ["an election with its candidate's address", 'election/abc', '{"Addr":"a:1"}', 10, 1],
+])('init, status and both kinds of promotion agree about %s', async (_, key, text, ttl, count) => {
+  const value = Buffer.from(text);
+  const filter = keyFilterOf(loadConfig({}, {}));
+  const cluster = {
+    ...fakeKeys({ [key]: { value } }),
+    leases: async () => ({ leases: [{ ID: toLong(0xabcn) }] }),
+    leaseTimeToLive: async () => ({ grantedTTL: ttl, keys: [Buffer.from(key)] }),
+  };
+  const client = { ...cluster, bulk: cluster } as unknown as EtcdClient;
+  const state = {
+    leases: () => [[0xabcn, { ttl, remainingTtl: 0 }] as const],
+    scanAttachments: () => [key as ByteString],
+    getKey: () => ({ value, lease: 0xabcn, createRevision: 2, modRevision: 2, version: 1 }),
+  };
+  const { signal } = new AbortController();
+  const found = [
+    (await surveyClients(client, filter)).locks[0],
+    (await surveyMirroredClients(client, filter, 300)).locks[0],
+    await findLockKeys(state, filter),
+    (await inspectLeases([0xabcn], { client, filter, mayStayRaised: () => false, signal }))
+      .lockKeys,
+  ];
+  expect(found.map(locks => locks?.count)).toEqual([count, count, count, count]);
 });

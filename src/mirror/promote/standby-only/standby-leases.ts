@@ -1,12 +1,14 @@
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { formatCountOf } from '../../../base/util/units.ts';
-import { isLockKey } from '../../../clusters/clients/leased-keys.ts';
+import { isNamedLikeLock, type LeasedKey } from '../../../clusters/clients/leased-keys.ts';
+import { readValue } from '../../../clusters/clients/sample-values.ts';
 import { nameLease } from '../../../clusters/inherited-leases/name-lease.ts';
 import { describeLease, MAX_NAMED_LEASES } from '../../../clusters/inherited-leases/report.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseDetails } from '../../../etcd/client/leases.ts';
 import type { LockKeys } from '../../../server/promotion/types.ts';
+import { locksAmong } from '../lock-keys.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;
 
@@ -22,21 +24,20 @@ export async function inspectLeases(
   ids: readonly bigint[],
   { client, filter, mayStayRaised, signal }: InspectionOptions,
 ): Promise<{ lockKeys: LockKeys | undefined; warnings: string[] }> {
-  let lockKeys: LockKeys | undefined;
+  const candidates: LeasedKey[] = [];
   let raised = 0;
   const names: string[] = [];
   await inParallel(ids, LOOKUPS_IN_FLIGHT, async id => {
     signal.throwIfAborted();
     const lease = await leaseDetails(client.bulk, id);
     const keys = lease?.keys.filter(key => filter.isTarget(key)) ?? [];
-    for (const key of keys)
-      if (isLockKey(key, id))
-        lockKeys = { example: key, ...lockKeys, count: (lockKeys?.count ?? 0) + 1 };
+    for (const key of keys) if (isNamedLikeLock(key, id)) candidates.push({ key, lease: id });
     if (lease && !(keys.length > 0 && mayStayRaised(id, lease.granted))) return;
     raised += 1;
     if (names.length < MAX_NAMED_LEASES)
       names.push(lease ? describeLease(nameLease(id, lease.granted, keys)) : id.toString(16));
   });
+  const lockKeys = await locksAmong(candidates, ({ key }) => readValue(client, key));
   const list = names.toSorted().join(', ') + (raised > names.length ? ', and more' : '');
   const text = `${formatCountOf(raised, 'lease')} may keep a longer TTL than at the source (--lease-ttl-floor), so an owner's failure is detected late: ${list}. End a lost owner's lease with \`etcdctl --endpoints=DESTINATION lease revoke LEASE\`, and have the other owners take new ones`;
   return { lockKeys, warnings: raised > 0 ? [text] : [] };
