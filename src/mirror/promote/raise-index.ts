@@ -6,6 +6,7 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { failoverWith, storedOptions } from '../../server/promotion/options.ts';
 import { FINISH_REQUEST } from '../../server/promotion/queue.ts';
 import type { PromotionFacts, PromotionRequest } from '../../server/promotion/types.ts';
+import { unseenMargin } from '../../server/promotion/unseen-revisions.ts';
 import type { TokenStatus } from '../../server/restarts/types.ts';
 import {
   askSource,
@@ -16,7 +17,6 @@ import {
   readIssuer,
   UNKNOWN_ISSUER,
 } from '../tokens/issuers.ts';
-import { unseenMargin } from './revisions.ts';
 
 const BATCH = 1_000;
 /** For logins at a source that still responds. */

@@ -6,6 +6,7 @@ import type {
   PromotionRequest,
   RevisionWork,
 } from '../../server/promotion/types.ts';
+import { unseenMargin, unseenRevisions } from '../../server/promotion/unseen-revisions.ts';
 import { compareRevisions } from '../guards/revisions.ts';
 
 /*
@@ -16,13 +17,6 @@ import { compareRevisions } from '../guards/revisions.ts';
  * which replication ended. Each is undefined if there is none.
  */
 
-/**
- * Bounds on the revisions that are skipped beyond the highest known one when the source is
- * unreachable. The margin is small, because a leader sends entries as it appends them, and clients
- * wait for every skipped revision.
- */
-const MIN_UNSEEN_REVISIONS = 1_000;
-const MAX_UNSEEN_REVISIONS = 20_000;
 /**
  * Up to this many writes are always made, without measuring. A destination that is slow for so few
  * is only briefly overloaded, and a measurement would not predict the next few seconds.
@@ -56,25 +50,6 @@ export function highestRevision(facts: PromotionFacts): number {
  */
 export function unapplied({ received, committed, endedAt }: PromotionFacts): number {
   return countEntriesBetween(endedAt ?? committed, received);
-}
-
-/**
- * Estimates how many revisions an unreachable source may have assigned beyond `highestRevision`,
- * assuming that it kept its rate since replication was last caught up.
- */
-function unseenRevisions({
-  isSourceAnswering,
-  msSinceCaughtUp = 0,
-  sourceRate = 0,
-}: PromotionFacts): number {
-  return isSourceAnswering
-    ? 0
-    : MIN_UNSEEN_REVISIONS + Math.ceil((sourceRate * msSinceCaughtUp) / 1_000);
-}
-
-/** Returns how many revisions, or raft entries, a promotion allows for beyond the known ones. */
-export function unseenMargin(facts: PromotionFacts): number {
-  return Math.min(MAX_UNSEEN_REVISIONS, unseenRevisions(facts));
 }
 
 /** Returns the revision that the destination must exceed before clients arrive. */

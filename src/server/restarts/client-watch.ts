@@ -16,7 +16,7 @@ import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-fil
 import { failoverWith } from '../promotion/options.ts';
 import { situationOf } from '../status/situation.ts';
 import type { Status } from '../status/status.ts';
-import { type Known, predictRestarts, revisionGapOf } from './facts.ts';
+import { type Known, predictMargin, predictRestarts, revisionGapOf } from './facts.ts';
 import { type Clients, findLateRestarts } from './restarts.ts';
 import type { Restart } from './types.ts';
 
@@ -100,15 +100,19 @@ interface Service {
 
 /** Surveys the primary's clients while it is up, and remembers them for the failover. */
 export class ClientWatch {
+  readonly #config: Config;
   readonly #poller: PairPoller;
   readonly #service: Service;
   readonly #file: Evidence<Known>;
   #known: Known | undefined;
+  /** The peak rate that replication has stored for a failover. */
+  #sourceRate: number | undefined;
   #stage: string | undefined;
   #dueMs = 0;
   #surveys = 0;
 
   constructor(context: Context, service: Service) {
+    this.#config = context.config;
     this.#poller = new PairPoller(context, 'survey the clients');
     this.#service = service;
     this.#file = clientsFile(context);
@@ -124,7 +128,8 @@ export class ClientWatch {
     const hasStandby = ['following', 'rehearsing', 'unconnected'].includes(situationOf(status));
     if (this.#known === undefined || !hasStandby) return undefined;
     const known = { ...this.#known, revisionGap: this.#gapIn(status) };
-    return predictRestarts(status, known, failoverWith(status.promotion_options));
+    const margin = predictMargin(status, this.#sourceRate, Date.now());
+    return predictRestarts(status, known, failoverWith(status.promotion_options), margin);
   }
 
   async start(): Promise<AsyncDisposable> {
@@ -133,6 +138,8 @@ export class ClientWatch {
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
+    const { dataDir, mode } = this.#config;
+    if (mode !== 'replica') this.#sourceRate = await dataDir.lastCaughtUp.rate();
     const status = this.#service.status();
     if (stageOf(status) !== this.#stage) {
       this.#poller.disconnect();

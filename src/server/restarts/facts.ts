@@ -1,45 +1,70 @@
 import type { Promotion } from '../promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../promotion/types.ts';
+import { unseenMargin } from '../promotion/unseen-revisions.ts';
+import { hasLostSource } from '../status/figures.ts';
 import type { Status } from '../status/status.ts';
 import { type Clients, findRestarts, fitsBumpLimit } from './restarts.ts';
 import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from './types.ts';
 
 /* Takes the facts for restarts.ts from a status or a promotion. Pure. */
 
+/** While the source is up, a failover is predicted for this long after its loss. */
+const ASSUMED_OUTAGE_MS = 90_000;
+
 /** What the service remembers for a failover. */
 export interface Known {
   readonly clients: Clients;
+  /** Negative if the standby is ahead. */
   readonly revisionGap: number | 'high';
   /** How many keys a mirror's promotion would rewrite, at most. */
   readonly keys: number;
 }
 
-/** Returns the restarts that a failover with these options would need now. */
+/**
+ * Returns the restarts that a failover with these options would need now.
+ *
+ * @param margin from `predictMargin`
+ */
 export function predictRestarts(
   { mode, tokens }: Pick<Status, 'mode' | 'tokens'>,
   known: Known,
   request: PromotionRequest,
+  margin: number,
 ): readonly Restart[] {
   const { clients } = known;
   const mirror =
-    mode === 'replica' ? undefined : { revisions: predictRevisions(known, request), tokens };
+    mode === 'replica'
+      ? undefined
+      : { revisions: predictRevisions(known, request, margin), tokens };
   return findRestarts({ clients, request, isFailover: true, isDone: false, mirror });
+}
+
+/** Returns how many revisions a mirror's failover would add for writes that never arrived. */
+export function predictMargin(
+  status: Status,
+  sourceRate: number | undefined,
+  nowMs: number,
+): number {
+  const { source, caught_up_at } = status;
+  const isLost = hasLostSource(status) || source.caught_up_seconds === undefined;
+  const msSinceCaughtUp =
+    isLost && caught_up_at ? Math.max(0, nowMs - Date.parse(caught_up_at)) : ASSUMED_OUTAGE_MS;
+  return unseenMargin({ isSourceAnswering: false, msSinceCaughtUp, sourceRate });
 }
 
 /** Returns how far a mirror's revision is below the source's, or undefined while that is unknown. */
 export function revisionGapOf({ destination, positions }: Status): number | 'high' | undefined {
   if (destination.revision_state === 'high') return 'high';
-  return (
-    destination.revision_state && Math.max(0, positions.source_revision - destination.revision)
-  );
+  return destination.revision_state && positions.source_revision - destination.revision;
 }
 
 function predictRevisions(
   { revisionGap, keys }: Known,
   request: PromotionRequest,
+  margin: number,
 ): MirrorOutcome['revisions'] {
   if (revisionGap === 'high') return revisionGap;
-  const writes = revisionGap + keys / KEYS_PER_WRITE;
+  const writes = Math.max(0, revisionGap + margin) + keys / KEYS_PER_WRITE;
   const isRaised =
     request.bumpMargin !== undefined || (request.bumpLimit > 0 && fitsBumpLimit(writes, request));
   return isRaised ? 'raised' : 'low';

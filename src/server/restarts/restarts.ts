@@ -162,22 +162,30 @@ function locks({ clients, mirror }: RestartFacts): Restart | undefined {
 }
 
 function registrations({ clients, request, isFailover }: RestartFacts): Restart | undefined {
-  if (!isFailover) return undefined;
+  if (!isFailover || clients.registrations.length === 0) return undefined;
   const graced = (request.leaseGracePrefixes ?? []).map(utf8ToByteString);
   // A narrower prefix shows that the operator has chosen among the group's keys.
   const hasGrace = (prefix: string): boolean =>
     request.leaseGrace > 0 &&
     (graced.length === 0 ||
       graced.some(each => prefix.startsWith(each) || each.startsWith(prefix)));
-  const names = clients.registrations
-    .map(({ prefix }) => prefix)
-    .filter(prefix => !hasGrace(prefix));
-  if (names.length === 0) return undefined;
-  return {
+  const names = clients.registrations.map(({ prefix }) => prefix);
+  const restart = {
     kind: 'registrations',
     clients: `providers that do not register again by themselves (${listNames(names)})`,
+    reason: 'they give their leases up after one TTL without an answer, even with a grace',
+    remedy: 'have them register again when their keepalive ends',
+  } as const;
+  const exposed = names.filter(prefix => !hasGrace(prefix));
+  if (exposed.length === 0) return restart;
+  const grace =
+    request.leaseGrace > 0
+      ? `add ${listNames(exposed)} to --lease-grace-prefix`
+      : 'set --lease-grace, list them in --lease-grace-prefix';
+  return {
+    ...restart,
     reason: 'their leases can expire before they have reconnected',
-    remedy: `${request.leaseGrace > 0 ? '' : 'set --lease-grace, and '}list them in --lease-grace-prefix`,
+    remedy: `${grace}, and ${restart.remedy}`,
   };
 }
 
@@ -191,9 +199,8 @@ function discovery({ clients: { applications } }: RestartFacts): Restart | undef
   };
 }
 
-function unexamined({ clients, request, isFailover, mirror }: RestartFacts): Restart | undefined {
-  const lacksGrace = isFailover && (request.leaseGrace === 0 || request.leaseGracePrefixes?.length);
-  if (!(clients.isPartial && (mirror || lacksGrace))) return undefined;
+function unexamined({ clients, isFailover, mirror }: RestartFacts): Restart | undefined {
+  if (!(clients.isPartial && (mirror || isFailover))) return undefined;
   return {
     kind: 'unknown',
     clients: 'possibly other owners of leases',

@@ -5,9 +5,10 @@ import { lockWarnings } from '../../../src/mirror/promote/lock-keys.ts';
 import { failoverWith } from '../../../src/server/promotion/options.ts';
 import type { PromotionRequest, PromotionStatus } from '../../../src/server/promotion/types.ts';
 import { surveyDelayMs, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
-import { predictRestarts } from '../../../src/server/restarts/facts.ts';
+import { predictMargin, predictRestarts } from '../../../src/server/restarts/facts.ts';
 import { type Clients, findRestarts } from '../../../src/server/restarts/restarts.ts';
 import type { MirrorOutcome, Restart } from '../../../src/server/restarts/types.ts';
+import { buildStatus } from '../../../src/server/status/build-status.ts';
 
 interface Case {
   readonly clients?: Partial<Clients>;
@@ -68,7 +69,7 @@ test.each<[string, Case, string]>([
   ['a lock that the survey missed', { mirror: { lockKey: 'l/abc' } }, 'locks'],
   ['leader keys', { clients: { leaders: groups('l/') }, mirror: {} }, ''],
   ['no grace', { clients: registry }, 'registrations'],
-  ['a grace', { clients: registry, request: { leaseGrace: 150 } }, ''],
+  ['a grace', { clients: registry, request: { leaseGrace: 150 } }, 'registrations'],
   [
     'a grace for some',
     { clients: registry, request: { leaseGrace: 150, leaseGracePrefixes: ['a/'] } },
@@ -103,14 +104,40 @@ test('prints a lock once, with or without a list of restarts', () => {
     );
 });
 
-test.each([
-  [1_000, false],
-  [500_000, true],
-])('with %i keys to rewrite, predicts low revisions: %s', (keys, isLow) => {
-  const known = { clients: UNEXAMINED, revisionGap: 100, keys };
-  const restarts = predictRestarts({ mode: 'mirror' }, known, failoverWith({}));
-  expect(restarts.some(({ kind }) => kind === 'revisions')).toBe(isLow);
+test('says what a grace does not do for providers, and which of them lack it', () => {
+  const withGrace = (...leaseGracePrefixes: string[]) =>
+    find({ clients: registry, request: { leaseGrace: 150, leaseGracePrefixes } })[0];
+  expect(withGrace()?.remedy).toBe('have them register again when their keepalive ends');
+  expect(withGrace('a/')?.clients).toContain('("a/", "b/")');
+  expect(withGrace('a/')?.remedy).toContain('add "b/" to --lease-grace-prefix');
 });
+
+test("the margin grows with the source's rate, over the real outage or an assumed one", () => {
+  const lost = {
+    ...buildStatus('replicating', 1, [], undefined),
+    caught_up_at: new Date(0).toISOString(),
+  };
+  const up = { ...lost, source: { ...lost.source, caught_up_seconds: 0 } };
+  expect([undefined, 100, 5_000].map(rate => predictMargin(up, rate, 0))).toEqual([
+    1_000, 10_000, 20_000,
+  ]);
+  expect(predictMargin(lost, 100, 5_000)).toBe(1_500);
+});
+
+test.each([
+  [1_000, 100, 1_000, false],
+  [500_000, 100, 1_000, true],
+  [0, 9_500, 1_000, true],
+  [0, 0, 20_000, true],
+  [0, -15_000, 20_000, false],
+])(
+  '%i keys, a gap of %i and a margin of %i leave low revisions: %s',
+  (keys, revisionGap, margin, isLow) => {
+    const known = { clients: UNEXAMINED, revisionGap, keys };
+    const restarts = predictRestarts({ mode: 'mirror' }, known, failoverWith({}), margin);
+    expect(restarts.some(({ kind }) => kind === 'revisions')).toBe(isLow);
+  },
+);
 
 test('surveys become rare, and an expensive one is never repeated soon', () => {
   expect([0, 1, 5_000].map(count => surveyDelayMs(count, 0))).toEqual([10_000, 20_000, 240_000]);
