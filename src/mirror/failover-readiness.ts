@@ -1,10 +1,13 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { promotionOf } from '../checkpoint/opening.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
+import { PairAccess } from '../clusters/primary/pair-access.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import type { ModeContext } from '../server/mode.ts';
-import type { PromotionIssue } from '../server/promotion/types.ts';
+import { findOptionBlockers } from '../server/promotion/option-blockers.ts';
+import { failoverWith, storedOptions } from '../server/promotion/options.ts';
+import type { PromotionIssue, PromotionRequest } from '../server/promotion/types.ts';
 import {
   blockedBy,
   CAN_FAIL_OVER,
@@ -24,8 +27,11 @@ import {
 } from './promote/standby-facts.ts';
 import { findFailoverBlocker } from './promote/verdict.ts';
 import { type InspectedRehearsal, inspectRehearsal } from './rehearsal/inspect.ts';
+import { mayCompact } from './writer/may-compact.ts';
 
 const POLL_MS = 3_000;
+/** Longer, because each check is an entry in the standby's raft log. */
+const PERMISSION_POLL_MS = 15_000;
 
 interface ReadinessHost {
   readonly pipeline: () => Pipeline | undefined;
@@ -42,6 +48,9 @@ export class FailoverReadiness {
   readonly #context: ModeContext;
   readonly #host: ReadinessHost;
   readonly #poll: Poll<FailoverStatus>;
+  /** The failover with the stored options. */
+  readonly #request: PromotionRequest;
+  readonly #mayCompact: Poll<boolean>;
   /** Kept between polls, because each login costs the standby a password hash. */
   #client: EtcdClient | undefined;
 
@@ -57,16 +66,31 @@ export class FailoverReadiness {
       },
       intervalMs: POLL_MS,
     });
+    this.#request = failoverWith(storedOptions(context.config));
+    const access = new PairAccess(context);
+    this.#mayCompact = new Poll({
+      subject: () =>
+        this.#needsToCompact && (this.#writing || host.idleRole()) ? 'standby' : undefined,
+      read: (_, signal) => access.use('destination', mayCompact, signal),
+      release: () => access[Symbol.dispose](),
+      intervalMs: PERMISSION_POLL_MS,
+    });
   }
 
   get status(): FailoverStatus {
     const found = this.#answer;
-    const refusal = found.answer === 'yes' ? this.#host.refusal() : undefined;
-    return refusal === undefined ? found : blockedBy(refusal);
+    if (found.answer !== 'yes') return found;
+    const refusal = this.#host.refusal();
+    return refusal === undefined ? this.#answerForOptions : blockedBy(refusal);
   }
 
   start(): AsyncDisposable {
-    return this.#poll.start();
+    const polls = [this.#poll.start(), this.#mayCompact.start()];
+    return {
+      [Symbol.asyncDispose]: async () => {
+        await Promise.all(polls.map(poll => poll[Symbol.asyncDispose]()));
+      },
+    };
   }
 
   /** See `Mode.confirmFailover`. */
@@ -89,6 +113,19 @@ export class FailoverReadiness {
   get #writing(): Pipeline | undefined {
     const pipeline = this.#host.pipeline();
     return pipeline?.isWriting ? pipeline : undefined;
+  }
+
+  get #needsToCompact(): boolean {
+    return findOptionBlockers(this.#request, { mayCompact: false }).length > 0;
+  }
+
+  get #answerForOptions(): FailoverStatus {
+    const { value, error } = this.#mayCompact.result ?? {};
+    if (this.#needsToCompact && value === undefined)
+      return undecided(
+        `the permission to compact has not been checked${error ? `: ${error.message}` : ' yet'}`,
+      );
+    return answerTo(findOptionBlockers(this.#request, { mayCompact: value })[0]);
   }
 
   get #answer(): FailoverStatus {

@@ -14,6 +14,7 @@ import { logLevelRoutes } from './http/log-level-routes.ts';
 import { pageRoutes } from './http/page-routes.ts';
 import { HttpServer } from './http/server.ts';
 import type { Mode, ModeContext } from './mode.ts';
+import { findOptionBlockers } from './promotion/option-blockers.ts';
 import {
   failoverWith,
   inDirection,
@@ -22,7 +23,6 @@ import {
 } from './promotion/options.ts';
 import { PromotionQueue } from './promotion/queue.ts';
 import { promotionRoutes } from './promotion/routes.ts';
-import { kubernetesRefusal } from './promotion/skip-compaction.ts';
 import { ClientWatch } from './restarts/client-watch.ts';
 import { withRestarts } from './restarts/facts.ts';
 import { buildStatus, type ModeStatus, withConfiguration } from './status/build-status.ts';
@@ -274,8 +274,9 @@ export class Server<M extends Mode = Mode> {
   get #failover(): FailoverStatus {
     const { config } = this.#context;
     const found = this.#activeAnswer.status ?? this.mode.failover;
-    if (found.answer === 'no' || !(config.skipCompaction && this.#clients.clients.isKubernetes))
-      return found;
-    return blockedBy(kubernetesRefusal(failoverWith(storedOptions(config))));
+    if (found.answer === 'no') return found;
+    const { isKubernetes } = this.#clients.clients;
+    const [blocker] = findOptionBlockers(failoverWith(storedOptions(config)), { isKubernetes });
+    return blocker ? blockedBy({ code: blocker.code, message: blocker.text }) : found;
   }
 }

@@ -2,6 +2,7 @@ import { countEntriesBetween } from '../../base/model/position.ts';
 import { formatCount, formatCountOf, formatEntries } from '../../base/util/units.ts';
 import { suggestGrace } from '../../clusters/inherited-leases/grace.ts';
 import { quote } from '../../etcd/wire/describe.ts';
+import { findOptionBlockers } from '../../server/promotion/option-blockers.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import type {
@@ -135,22 +136,11 @@ function findBlockers(facts: PromotionFacts, request: PromotionRequest): Promoti
       text: `the comparison found ${formatCountOf(differences, 'difference')}`,
     });
   }
-  // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
-  if (facts.mayCompact === false && request.bumpMargin !== undefined) {
-    found.push({
-      code: 'DEST_PERMISSION',
-      text: 'the destination user may not compact, which --bump-revision needs: grant it the root role',
-    });
-  }
   // Raising the destination's revision takes one write per revision. `rates.revisions` is the
   // measured number of such writes per second.
   const { revisions = 0, rates } = facts.work ?? {};
-  const seconds = Math.ceil(revisions / (rates?.revisions ?? revisions));
-  if (request.bumpMargin !== undefined && seconds > request.bumpLimit) {
-    const text = `raising the revision would take about ${seconds} s, but --bump-limit is ${request.bumpLimit} s`;
-    found.push({ code: 'PROMOTE_BUMP_TOO_FAR', text });
-  }
-  return found;
+  const bumpSeconds = Math.ceil(revisions / (rates?.revisions ?? revisions));
+  return [...found, ...findOptionBlockers(request, { mayCompact: facts.mayCompact, bumpSeconds })];
 }
 
 /**

@@ -1,4 +1,6 @@
+import { findOptionBlockers } from '../../promotion/option-blockers.ts';
 import { failoverWith } from '../../promotion/options.ts';
+import { unseenMargin } from '../../promotion/unseen-revisions.ts';
 import { blockedBy, type FailoverStatus, undecided } from '../fields/failover-status.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
@@ -28,8 +30,9 @@ export function failoverOf(status: Status, ofMode: FailoverStatus): FailoverStat
 }
 
 function mayExceedBumpLimit({ promotion_options, positions, destination }: Status): boolean {
-  const { bumpMargin, bumpLimit } = failoverWith(promotion_options);
-  if (bumpMargin === undefined) return false;
-  const revisions = positions.source_revision + bumpMargin - destination.revision;
-  return bumpLimit === 0 || revisions > bumpLimit * SLOW_REVISIONS_PER_SECOND;
+  const request = failoverWith(promotion_options);
+  const margin = Math.max(request.bumpMargin ?? 0, unseenMargin({ isSourceAnswering: false }));
+  const revisions = positions.source_revision + margin - destination.revision;
+  const bumpSeconds = revisions / SLOW_REVISIONS_PER_SECOND;
+  return findOptionBlockers(request, { bumpSeconds }).length > 0;
 }
