@@ -152,13 +152,16 @@ export class Adopter {
     await this.#ports.tryPropose(member, entries);
   }
 
-  /** Repeats the virtual members' names, through every member because a proposal may be lost. */
+  /** Proposes repeatable requests through every member, because a proposal may be lost. */
+  async proposeToAll(members: readonly Member[], requests: readonly Uint8Array[]): Promise<void> {
+    const entries = requests.map(data => entryOf(EntryType.Normal, data));
+    await Promise.all(members.map(member => this.propose(member, entries)));
+  }
+
+  /** Repeats the virtual members' names. */
   async proposeNames(real = this.#options.cluster.real): Promise<void> {
-    const { virtual } = this.#options.cluster;
-    const names = virtual.map(each =>
-      entryOf(EntryType.Normal, encodeName(each, requestId(each.id))),
-    );
-    await Promise.all(real.map(member => this.propose(member, names)));
+    const names = this.#options.cluster.virtual.map(each => encodeName(each, requestId(each.id)));
+    await this.proposeToAll(real, names);
   }
 
   stop(): void {

@@ -106,12 +106,11 @@ export function skipRevisions(options: SkipRevisionsOptions): readonly Uint8Arra
   const keyRequest = new Writer().bytesField(1, key).finish();
   // No member waits for these requests, so they can share an ID, and are encoded only once.
   const puts = new Array<Uint8Array>(count - 1).fill(request(PUT, keyRequest));
-  const compaction = new Writer().uintField(1, revision + count).finish();
   return [
     ...clearNoSpace(options),
     ...puts,
     request(DELETE, keyRequest),
-    ...(options.keepsHistory ? [] : [request(COMPACTION, compaction)]),
+    ...(options.keepsHistory ? [] : [compactAsRoot(revision + count, requestId())]),
   ];
 }
 
@@ -129,6 +128,10 @@ export function clearNoSpace({ sourceMembers, requestId }: SourceAlarms): readon
 
 export function putAsRoot(key: Uint8Array, value: string, id: bigint): Uint8Array {
   return asRoot(PUT, new Writer().bytesField(1, key).textField(2, value).finish(), id);
+}
+
+export function compactAsRoot(revision: number, id: bigint): Uint8Array {
+  return asRoot(COMPACTION, new Writer().uintField(1, revision).finish(), id);
 }
 
 export function txnAsRoot(txn: Uint8Array, id: bigint): Uint8Array {

@@ -9,12 +9,14 @@ import { findObjection, guardOverwrite, type Objection } from '../../clusters/ov
 import type { Roles } from '../../clusters/primary/record.ts';
 import type { RunContext } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
+import { requestId } from '../../learner/membership/request-id.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
 import { saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
 import { confirmationOf, leaveTrace } from '../adoption/trace.ts';
 import type { Ending } from '../core/ending.ts';
+import { compactAsRoot } from '../core/skip-revisions.ts';
 import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { UndoStep } from '../core/undo.ts';
 import type { ReportedOperation } from '../operation/attempt.ts';
@@ -293,6 +295,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
         until => removeExtras(ports, members, pending, this.#context.logger, until),
       );
     if (!this.#wasHeld) await this.#traceConfirmation(ports, members);
+    if (this.undoes === 'rehearsal' && promotion.keepsHistory) await this.#compact(members);
     await this.#cluster.addVirtualMembers(signal);
     await this.#cluster.adopter.proposeNames(members);
     const options = { members, http, peerTls };
@@ -305,6 +308,17 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     await this.#cluster.logIn(logIn, signal);
     if (this.undoes === 'promotion')
       this.#epoch = await nextStandbyEpoch(this.#context, options, this.#roles);
+  }
+
+  /**
+   * The fence ends watches that require a leader, and the members have one again before they have
+   * installed the snapshot. A watch that resumed then would catch up with the rehearsal's revision,
+   * and miss the source's changes. After this compaction its client lists again, which waits for the
+   * snapshot. Open watches are not affected, and the snapshot brings the history back.
+   */
+  async #compact(members: readonly Member[]): Promise<void> {
+    const compaction = compactAsRoot(this.#options.promotion.openRevision, requestId(0n));
+    await this.#adopted.adopter.proposeToAll(members, [compaction]);
   }
 
   /** Once it is fenced, an erased standby would look like one that another instance has seeded. */
