@@ -34,8 +34,22 @@ export function toSyncerError(error: unknown): SyncerError {
   return new SyncerError('INTERNAL', errorText(error), {}, { cause: error });
 }
 
+/** The reason with which `withTimeout` aborts. Its name makes it count as an abort. */
+export class Timeout extends Error {
+  override readonly name = 'AbortError';
+
+  constructor(timeoutMs: number) {
+    super(`no response within ${Math.round(timeoutMs) / 1_000} s`);
+  }
+}
+
+/** Node.js's own functions wrap a signal's reason in an AbortError. */
+function timeoutIn(error: Error): Timeout | undefined {
+  return isAbort(error) ? [error, error.cause].find(each => each instanceof Timeout) : undefined;
+}
+
 export function errorText(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
+  return error instanceof Error ? (timeoutIn(error) ?? error).message : String(error);
 }
 
 /**
@@ -64,6 +78,8 @@ export function isAbort(error: unknown): error is Error & { name: 'AbortError' }
 export function toOperationError(error: unknown): SyncerError {
   if (!isAbort(error)) return toSyncerError(error);
   if (error.cause instanceof SyncerError) return error.cause;
-  const text = 'etcd-syncer stopped or restarted replication meanwhile: see `etcd-syncer status`';
+  const reason =
+    timeoutIn(error)?.message ?? 'etcd-syncer stopped or restarted replication meanwhile';
+  const text = `${reason}: see \`etcd-syncer status\``;
   return new SyncerError('INTERRUPTED', text, {}, { cause: error });
 }

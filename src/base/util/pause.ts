@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Timeout } from '../errors/errors.ts';
 
 /**
  * Waits for `delayMs`, treating a negative delay as 0. On abort, rejects with the signal's reason
@@ -46,7 +47,7 @@ export function startRepeating(
 export function withTimeout(signal: AbortSignal, timeoutMs: number): AbortSignal {
   const timeout = new AbortController();
   const combined = AbortSignal.any([signal, timeout.signal]);
-  const timer = setTimeout(() => timeout.abort(), timeoutMs).unref();
+  const timer = setTimeout(() => timeout.abort(new Timeout(timeoutMs)), timeoutMs).unref();
   combined.addEventListener('abort', () => clearTimeout(timer), { once: true });
   return combined;
 }
