@@ -173,6 +173,8 @@ export class Gateway implements AsyncDisposable {
     const failing = members.filter(({ error }) => error !== undefined);
     for (const { url, error: reason } of failing)
       if (isNew(url)) logger.warn({ url, reason }, 'could not read a member');
+    for (const { url, error } of members)
+      if (error === undefined && !isNew(url)) logger.info({ url }, 'a member can be read again');
     for (const problem of gateway.problems.filter(isNew)) logger.warn(problem);
     if (this.isReady && isNew(verdict.text))
       logger.info({ to: gateway.serving, ...primary_record }, 'forwarding connections');

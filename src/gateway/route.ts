@@ -30,6 +30,7 @@ const STANDBY_STATES = {
   rehearsing: 'is in a rehearsal',
   promoting: 'has an unfinished promotion',
 } as const;
+const SWAPPED = ': check that --source-endpoints and --dest-endpoints are not swapped';
 
 /** @param hasSource false for ZooKeeper, which has no record, and cannot serve etcd's clients */
 export function decideRoute(before: Memory, readings: Readings, hasSource = true): Route {
@@ -47,18 +48,23 @@ export function decideRoute(before: Memory, readings: Readings, hasSource = true
   const isDecided = conflict === undefined || claim !== undefined || memory.hasServed === true;
   const isServed = isDecided && !isClosed && state === undefined && own[primary] !== undefined;
 
+  const conflictText =
+    conflict &&
+    `${conflict.text}, so no client is moved: name the primary with \`etcd-syncer promote --confirm-primary=CLUSTER_ID\` on the service's host`;
   const problems = [
+    !isDecided && conflictText,
     isClosed && describeClosed(claim.record),
-    state && `the ${primary} ${STANDBY_STATES[state]}, and no other primary is known`,
-    readings[primary] === undefined &&
+    state &&
+      `the ${primary} ${STANDBY_STATES[state]}, and no other primary is known${claim === undefined && looksSwapped(own) ? SWAPPED : ''}`,
+    isDecided &&
+      readings[primary] === undefined &&
       (hasSource || primary === 'destination'
         ? `the ${primary} is the primary, but none of its members can be read`
         : 'the source is ZooKeeper, and the destination has not been promoted'),
     ...[primary, otherSide(primary)].map(
       side => own[side] === undefined && describeStranger(memory, readings, side),
     ),
-    conflict &&
-      `${conflict.text}, so no client is moved: name the primary with \`etcd-syncer promote --confirm-primary=CLUSTER_ID\``,
+    isDecided && conflictText,
   ];
   return {
     memory: {
@@ -91,6 +97,10 @@ function learn(memory: Memory, pair: PairView, isComplete: boolean): Memory {
   return { ...memory, conflict: undefined };
 }
 
+function looksSwapped({ source, destination }: Readings): boolean {
+  return source?.follows.some(each => each.source === destination?.clusterId) === true;
+}
+
 function highestEpoch(pair: PairView): number {
   return Math.max(0, ...PAIR_SIDES.flatMap(side => pair[side].records.map(({ epoch }) => epoch)));
 }
@@ -115,5 +125,5 @@ function describeStranger(memory: Memory, readings: Readings, side: PairSide): s
   const text = `the ${side}'s endpoints lead to cluster ${found.toString(16)}, but this gateway's data directory knows cluster ${expectedId(memory, side)?.toString(16)} there`;
   const other = readings[otherSide(side)]?.clusterId ?? expectedId(memory, otherSide(side));
   if (side !== (memory.claim?.primary ?? 'source') || found === other) return text;
-  return `${text}: if it is the restored primary, run ${confirmationCommand({ primary: found, standby: other ?? 0n })}, and otherwise correct the endpoints or --data-dir`;
+  return `${text}: if it is the restored primary, run ${confirmationCommand({ primary: found, standby: other ?? 0n })} on the service's host, and otherwise correct the endpoints or --data-dir`;
 }

@@ -60,7 +60,7 @@ export function buildStatus(facts: Facts): GatewayStatus {
   }));
   const problems = [
     ...route.problems,
-    ...PAIR_SIDES.map(side => describeUnread(side, members[side], serving)),
+    ...PAIR_SIDES.map(side => describeUnread(side, members[side], route)),
     open >= limit ? `all ${limit} connections are in use: raise --max-connections` : undefined,
     ...facts.problems,
   ].filter(problem => problem !== undefined);
@@ -82,13 +82,19 @@ export function buildStatus(facts: Facts): GatewayStatus {
 function describeUnread(
   side: PairSide,
   members: readonly MemberStatus[],
-  serving: PairSide | undefined,
+  { serving, memory }: Route,
 ): string | undefined {
   const isUnread = members.length > 0 && !members.some(each => each.healthy && !each.error);
   if (isUnread && serving !== undefined)
     return `the ${side} cannot be read, so a change of the primary may go unnoticed`;
+  if (isUnread && members.some(isLeaderless) && side !== (memory.claim?.primary ?? 'source'))
+    return `the ${side} has no leader, which is normal for a replica's standby that has lost its primary: it can still be promoted`;
   const failed = members.filter(each => each.error && !each.discovered).map(({ url }) => url);
   return failed.length > 0 ? `the ${side} cannot be read at ${failed.join(', ')}` : undefined;
+}
+
+function isLeaderless({ error }: Pick<MemberStatus, 'error'>): boolean {
+  return error?.includes('etcdserver: no leader') === true;
 }
 
 function recordOf({ claim, conflict }: Memory): PrimaryStatus | undefined {
@@ -128,6 +134,7 @@ export function formatGatewayLine({ verdict, gateway }: GatewayStatus): string {
 }
 
 function describeMember({ url, healthy, in_use, discovered, error }: MemberStatus): string {
+  if (isLeaderless({ error })) return `${url} responds, but has no leader`;
   if (error !== undefined) return error.includes(url) ? error : `${url}: ${error}`;
   if (!healthy) return `${url} has not been read yet`;
   return `${url} is healthy${in_use ? '' : ', a spare path'}${discovered ? ' (discovered)' : ''}`;

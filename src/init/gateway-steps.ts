@@ -22,7 +22,7 @@ export function gatewaySteps(config: Config, facts: Facts, out: string): string[
     ...created.flatMap(side => createLogin(side, config, file)),
   ];
   const flags = [
-    `--config=${shellQuote(out)} --data-dir=${shellQuote(`${dataDir.path}-gateway`)}`,
+    `--config=${shellQuote(out)} --data-dir=${shellQuote(dataDir.suggestedForGateway.path)}`,
     ...used.map(side => `--${side}-user=${USER} --${side}-password-file=${file}`),
   ];
   return [

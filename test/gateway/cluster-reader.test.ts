@@ -4,7 +4,6 @@ import { SyncerError } from '../../src/base/errors/errors.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { VIRTUAL_NAME_PREFIX } from '../../src/base/model/changes.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
-import { ANONYMOUS } from '../../src/etcd/client/auth-token.ts';
 import { toLong } from '../../src/etcd/client/int64.ts';
 import { NO_MEMORY } from '../../src/gateway/memory.ts';
 import { ClusterReader, POLL_MS } from '../../src/gateway/reading/cluster-reader.ts';
@@ -31,6 +30,7 @@ const STEADY = {
   silent: '',
   withRecord: '',
   looping: '',
+  password: 'old',
 };
 const cluster = { ...STEADY };
 const failures = new Map<string, SyncerError>();
@@ -76,7 +76,7 @@ async function startReader(endpoints = ENDPOINTS): Promise<ClusterReader> {
     endpoints,
     discovered: [],
     checkpointPrefix: 'p/',
-    login: () => ANONYMOUS,
+    login: () => ({ user: 'gateway', password: cluster.password }),
     checkUrl: async () => undefined,
     leadsToGateway: url => url === cluster.looping,
     route: () => decideRoute(NO_MEMORY, { source: undefined, destination: undefined }),
@@ -195,4 +195,16 @@ test("a standby proves its primary's role only while it can be read", async () =
   expect([reader.isStandbyOf(2n), reader.isStandbyOf(3n)]).toEqual([true, false]);
   await rejectLogin();
   expect(reader.isStandbyOf(2n)).toBe(false);
+});
+
+test('a changed password ends the backoff', async () => {
+  await using reader = await startReader();
+  for (const password of ['second', 'third', 'fourth']) {
+    await rejectLogin();
+    await vi.advanceTimersByTimeAsync(10_000);
+    failures.clear();
+    cluster.password = password;
+    await vi.advanceTimersByTimeAsync(5_000 + 2 * POLL_MS);
+    expect(reader.status.filter(({ error }) => error)).toEqual([]);
+  }
 });

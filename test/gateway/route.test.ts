@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest';
 import { type ClusterView, otherSide, type PairSide } from '../../src/clusters/primary/decide.ts';
+import type { ForwarderStats } from '../../src/gateway/forwarding/forwarder.ts';
 import { chooseCluster } from '../../src/gateway/identify.ts';
 import { bySide, NO_MEMORY } from '../../src/gateway/memory.ts';
 import { decideRoute } from '../../src/gateway/route.ts';
+import { buildStatus, formatGatewayStatus } from '../../src/gateway/status.ts';
 import { A, at, B, C, follows, names } from '../clusters/primary/views.ts';
 import { seededRandom } from '../kit/load.ts';
 
@@ -169,4 +171,32 @@ test.each([
       memory = route.memory;
     }
   }
+});
+
+test('suspects swapped endpoints only if the source follows the destination', () => {
+  const problemWith = (destination: Reading) =>
+    decideRoute(NO_MEMORY, { source: standby, destination }).problems[0];
+  expect(problemWith(at(A))).toContain('swapped');
+  expect(problemWith(SILENT)).not.toContain('swapped');
+});
+
+test('the lack of a leader is called normal only at the standby', () => {
+  const error = 'DEST_UNREACHABLE: Cluster/MemberList: etcdserver: no leader';
+  const status = buildStatus({
+    listenAddr: 'localhost:1',
+    route: decideRoute(NO_MEMORY, { source: SILENT, destination: SILENT }),
+    members: bySide(url => [{ url, error, healthy: false, in_use: false, discovered: false }]),
+    stats: { open: 0, limit: 1 } as ForwarderStats,
+    problems: [],
+  });
+  expect(status.gateway.problems.filter(text => text.includes('normal'))).toEqual([
+    expect.stringContaining('the destination has no leader'),
+  ]);
+  expect(formatGatewayStatus(status, {})).not.toContain('UNREACHABLE');
+});
+
+test('a gateway that cannot tell the primary says so, instead of blaming a silent source', () => {
+  const memory = { ...NO_MEMORY, conflict: { text: 'its state was damaged', epoch: 9 } };
+  const { problems } = decideRoute(memory, { source: SILENT, destination: promoted });
+  expect(problems).toEqual([expect.stringMatching(/damaged.*--confirm-primary/)]);
 });

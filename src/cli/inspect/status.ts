@@ -17,6 +17,7 @@ import { formatStatus, formatStatusLine } from '../../server/status/text/status-
 import type { Terminal } from '../../server/status/text/text-layout.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { findRunning, printResult } from '../terminal/command-io.ts';
+import { completeCommandsWith } from '../terminal/runnable.ts';
 import { drawPage } from '../terminal/screen.ts';
 
 const CLEAR_ALL = '\u001b[2J';
@@ -48,7 +49,7 @@ export function statusCommand(parent: Command): void {
     .option('--json', 'print the JSON response of /status')
     .option('-v, --verbose', 'add log positions, counters and connections')
     .addOption(new Option('--exit-code', 'report the verdict in the exit code').conflicts('watch'))
-    .option('--gateway', 'show the gateway that shares --data-dir with the service')
+    .option('--gateway', 'show the gateway that runs beside the service')
     .option('--watch', 'keep updating: redraw on a terminal, otherwise print one line per update')
     .option('--interval <seconds>', 'with --watch: time between updates', parseSeconds, 1)
     .addHelpText('after', EXAMPLES)
@@ -59,6 +60,8 @@ export function statusCommand(parent: Command): void {
       const status = await fetchAny(running, config, options).catch(error =>
         wantsGateway(config, options) ? Promise.reject(error) : explainSilence(error, config),
       );
+      // A gateway suggests commands for the service's host, where these flags would be wrong.
+      if ('gateway' in status) completeCommandsWith(text => text);
       printResult(options, status, () => `${formatAny(status, options)}\n`);
       if (options.exitCode === true)
         process.exitCode = VERDICT_EXIT_CODES[status.verdict?.state ?? 'warning'];
@@ -82,7 +85,9 @@ async function fetchAny(
   const request = { path: '/status?fresh', acceptsGateway: true };
   if (config.httpUrl !== undefined) return (await running.call(request)) as Status | GatewayStatus;
   if (!wantsGateway(config, flags)) return await fetchOwnStatus(running, config);
-  const socket = await openSocket(config.dataDir.gateway);
+  const socket =
+    (await openSocket(config.dataDir.gateway)) ??
+    (await openSocket(config.dataDir.suggestedForGateway.gateway));
   if (socket !== undefined) return (await socket.call(request)) as GatewayStatus;
   const text = `no gateway is running with --data-dir=${config.dataDir}, or this user may not open that directory`;
   throw new SyncerError('STATUS_UNREACHABLE', text);

@@ -2,6 +2,7 @@ import { confirmPrimary } from '../../clusters/primary/confirm.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
+import { requireEndpoints } from '../../config/required.ts';
 import { openStandbyClient } from '../../replica/membership/standby-client.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 
@@ -11,6 +12,8 @@ export async function confirm(
   primary: bigint,
   flags: { readonly clusterId?: bigint; readonly json?: boolean },
 ): Promise<void> {
+  if (config.mode !== 'replica' && config.sourceEndpoints.length === 0)
+    requireEndpoints('dest', config);
   const context = contextOf(config, stderrLogger(config));
   using access = new PairAccess(context, config.mode === 'replica' ? openStandbyClient : undefined);
   const signal = interruptSignal('the command was interrupted');

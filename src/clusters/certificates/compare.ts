@@ -1,3 +1,4 @@
+import { isIPv4 } from 'node:net';
 import { isValidForHost, parseAltNames } from '../../base/tls/tls-names.ts';
 import { printable } from '../../base/util/printable.ts';
 
@@ -108,6 +109,14 @@ function shareAName(members: readonly MemberTls[], sharedHost: string): boolean 
   return certificates
     .map(parseAltNames)
     .flatMap(({ hosts, addresses }) => [...hosts, ...addresses])
-    .filter(name => LOOPBACK_NAME.test(sharedHost) || !LOOPBACK_NAME.test(name))
+    .filter(name => mayLeadTo(sharedHost, name))
     .some(name => certificates.every(altNames => isValidForHost(altNames, name)));
+}
+
+/** Any DNS name may, and so may a load balancer's address, unless the gateway listens on loopback. */
+function mayLeadTo(listenHost: string, name: string): boolean {
+  if (!LOOPBACK_NAME.test(listenHost)) return !LOOPBACK_NAME.test(name);
+  const addressOf = (host: string): string => (host === 'localhost' ? '127.0.0.1' : host);
+  const [listened, dialed] = [addressOf(listenHost), addressOf(name)];
+  return listened === dialed || !(isIPv4(listened) && isIPv4(dialed));
 }

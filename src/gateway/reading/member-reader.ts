@@ -1,4 +1,4 @@
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
@@ -76,6 +76,7 @@ export class MemberReader implements AsyncDisposable {
   #confirmed: { readonly term: number | undefined; readonly atMs: number } | undefined;
   #isLoggedIn = false;
   #refusals = { count: 0, untilMs: 0 };
+  #lastLogin: string | undefined;
 
   constructor(url: string, options: MemberReaderOptions) {
     this.url = url;
@@ -156,6 +157,7 @@ export class MemberReader implements AsyncDisposable {
   /** Returns undefined unless the endpoint may be given the login. */
   async #connect(signal: AbortSignal): Promise<EtcdClient | undefined> {
     const { side, tls, login } = this.#options;
+    this.#noticeNewLogin();
     const isRefused = performance.now() < this.#refusals.untilMs;
     const answer = await askEndpoint(this.url, { side, tls, signal, requiresLeader: isRefused });
     this.clusterId = answer.clusterId;
@@ -170,6 +172,19 @@ export class MemberReader implements AsyncDisposable {
     this.#setHealthy(isRefused && this.reading !== undefined && this.#confirmed !== undefined);
     this.#retryMs = performance.now() + READ_MS;
     return undefined;
+  }
+
+  /** A corrected password need not wait for the backoff that the wrong one has caused. */
+  #noticeNewLogin(): void {
+    const before = this.#lastLogin;
+    try {
+      const { user, password } = this.#options.login();
+      this.#lastLogin = `${user}:${password}`;
+    } catch (error) {
+      // The attempt to log in reports it.
+      this.#lastLogin = errorText(error);
+    }
+    if (this.#lastLogin !== before) this.#refusals.untilMs = 0;
   }
 
   /** A cluster cannot become a replica's standby without a new term. */

@@ -179,6 +179,11 @@ export class DataDir {
     return new DataDir(join(this.root.path, 'gateway'), undefined, GATEWAY_SOCKET);
   }
 
+  /** The separate --data-dir that `init` suggests for a gateway on the service's host. */
+  get suggestedForGateway(): DataDir {
+    return new DataDir(`${this.root.path}-gateway`);
+  }
+
   /** With --mode=replica: the direction of replication, and any unfinished switchover. */
   get switchover(): string {
     return join(this.root.path, SWITCHOVER_RECORD);
