@@ -28,6 +28,7 @@ export function mirrorCosts({ contents, usage }: Source): string[] {
     registrations.length > 0 &&
       `watchers of the registrations under ${listed(registrations)} may need a restart`,
     mayBeSimple(tokens) && 'clients with simple tokens may hang until they are restarted',
+    tokens === 'jwt' && 'older clients may need a restart if both clusters sign JWTs with one key',
     revision > FEW_REVISIONS &&
       `the standby may stay below revision ${formatCount(revision)}, where watchers miss events`,
     !hasKeys && 'the applications that this empty source gets later may need a restart',

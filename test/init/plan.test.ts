@@ -306,6 +306,7 @@ describe("the source's applications", () => {
       'replica',
       { ...GRACE, ...WATCHES, 'lease-grace-prefix': ['/shop/services/', 'bin'] },
     ],
+    ['sign JWTs with one key', { usage: { ...using().usage, tokens: 'jwt' } }, 'replica', GRACE],
     ['simple tokens may hang', { usage: { ...using().usage, tokens: 'simple' } }, 'replica', GRACE],
     ['revision 5,000,000', { ...using(), contents: { ...USED, revision: 5e6 } }, 'replica', GRACE],
     ['empty source', { ...using(), contents: EMPTY }, 'replica', { ...GRACE, ...WATCHES }],
