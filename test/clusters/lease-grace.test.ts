@@ -3,9 +3,11 @@ import { expect, test, vi } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { remainingGrace, suggestGrace } from '../../src/clusters/inherited-leases/grace.ts';
 import { LeaseWatch } from '../../src/clusters/inherited-leases/lease-watch.ts';
+import { describeLostLeases } from '../../src/clusters/inherited-leases/lost-by-undo.ts';
 import { nameLease } from '../../src/clusters/inherited-leases/name-lease.ts';
 import { describeLease, leaseRows } from '../../src/clusters/inherited-leases/report.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { toLong } from '../../src/etcd/client/int64.ts';
 import { useFakeClock } from '../kit/clock.ts';
 
 test('an election is not mistaken for a renewal, and the report is bounded', async () => {
@@ -54,4 +56,23 @@ test('only a dry run without a grace suggests one, and not after a short outage'
   expect(suggestGrace(request, 2_000)).toEqual([]);
   expect(suggestGrace({ ...request, leaseGrace: 30 })).toEqual([]);
   expect(suggestGrace({ ...request, dryRun: false })).toEqual([]);
+});
+
+test('an undo names the leases of replicated keys that the source lacks', async () => {
+  const clusterWith = (count: number) =>
+    ({
+      leases: async () => ({ leases: [...Array(count).keys()].map(id => ({ ID: toLong(id) })) }),
+      leaseTimeToLive: async (id: bigint) => ({
+        TTL: 5,
+        grantedTTL: 9,
+        keys: [Buffer.from(`k${id}`)],
+      }),
+    }) as unknown as EtcdClient;
+  const warningFor = async (count: number) =>
+    (await describeLostLeases(clusterWith(1), clusterWith(count), key => key !== 'k1')).join();
+  expect(await warningFor(2)).toBe('');
+  expect(await warningFor(3)).toContain(
+    '1 lease of the promoted cluster, including 2 (TTL 9 s, "k2")',
+  );
+  expect(await warningFor(5_000)).toContain('up to 4,998 leases');
 });

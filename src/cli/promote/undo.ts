@@ -149,6 +149,8 @@ function useLines({ later_revisions: later }: UndoPlan, service: Status | undefi
 }
 
 function endLines({ outcome, plan, saved, unsaved, pending, write_hold }: UndoResult): string[] {
+  if (outcome === 'ready' && plan?.rehearsal === false)
+    return [`The undo needs --cluster-id=${plan.standby_cluster_id} as a confirmation.`, outcome];
   if (outcome === 'ready' || outcome === 'not-ready') return [outcome.replace('-', ' ')];
   const lost = saved?.compacted_revision;
   return [

@@ -10,6 +10,7 @@ import {
   readClusterCheckpoints,
 } from '../../checkpoint/upstream.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
+import { warnOfLostLeases } from '../../clusters/inherited-leases/lost-by-undo.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -94,6 +95,7 @@ export async function planUndo(
     found && describeReplacement(found),
     ...(damage ? await describeDamage(standby, damage) : []),
     isRoot && isRehearsal && (await describeWriters(standby)),
+    ...(isRehearsal || blockers.length > 0 ? [] : await warnOfLostLeases(context, client)),
     ...(isRoot ? await cleanup.describe() : []),
     isRoot &&
       config.source !== 'zookeeper' &&

@@ -6,6 +6,7 @@ import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
+import { warnOfLostLeases } from '../../clusters/inherited-leases/lost-by-undo.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
@@ -206,6 +207,7 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
     blockers,
     warnings: [
       ...warnings,
+      ...(undoes === 'promotion' ? await warnOfLostLeases(context, client) : []),
       promotion.keepsHistory
         ? RESTART_AFTER_UNDO
         : "the standby returns to the source's revisions: restart any client that has used it",

@@ -207,11 +207,12 @@ longTest('a new base replaces a log that fills up', async () => {
 test("a real promotion is taken back only with the standby's cluster ID", async () => {
   await using pair = await replicating();
   await succeed(pair, 'promote', '--accept-loss');
-  await pair.ctl(['put', 'only-standby', 'x']);
+  const [, lease] = (await pair.ctl(['lease', 'grant', '600'])).split(' ');
+  await pair.ctl(['put', 'only-standby', 'x', `--lease=${lease}`]);
   await pair.syncer.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
   await pair.source.etcdctl(['put', 'only-source', 'y']);
   expect((await command(pair, 'promote', '--undo', '--yes')).output).toMatch(
-    /written to the promoted cluster.*--cluster-id=/s,
+    /written to the promoted cluster.*lacks 1 lease .*"only-standby".*--cluster-id=/s,
   );
   const id = `--cluster-id=${await standbyIdOf(pair)}`;
   expect(await succeed(pair, 'promote', '--undo', '--yes', id)).toMatch(/Saved \d+ change/);
