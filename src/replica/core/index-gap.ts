@@ -95,7 +95,7 @@ export class IndexGap {
       (nowMs - this.#token.atMs > TOKEN_TTL_MS || this.#isAboutToLevel(nowMs));
     if (lead <= TOLERATED_LEAD || isPassing) return [];
     const text = `simple tokens of the standby are ${formatCount(lead)} raft entries ahead of the source, so a client that takes one there hangs until a switchover`;
-    return [{ code, text, isBlocker: false }];
+    return [{ code, text, isBlocker: false, endsWithPromotion: true }];
   }
 
   #beginRound(indexes: Indexes, nowMs: number): boolean {

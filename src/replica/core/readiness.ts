@@ -36,6 +36,8 @@ export interface Problem {
   readonly text: string;
   /** True if it stops a planned operation. Nothing stops a failover. */
   readonly isBlocker: boolean;
+  /** Set if it affects only clients that go on using the source. */
+  readonly endsWithPromotion?: true;
 }
 
 /** How many members must be applying entries. */

@@ -19,7 +19,7 @@ export class Announcement {
   readonly #session: ReplicaSession;
   #highestEpoch = 0;
   #isMarked = false;
-  #isKubernetes = false;
+  #isKubernetes: boolean | undefined;
 
   constructor(context: Context, session: ReplicaSession) {
     this.#context = context;
@@ -51,8 +51,14 @@ export class Announcement {
 
   /** Searches for Kubernetes' keys if the record depends on them. That is known after `load` and the watch reset. */
   async inspectData(signal: AbortSignal): Promise<void> {
-    if (!this.#mayMislead) return;
-    this.#isKubernetes = await detectKubernetes(this.#context, this.#session.clientPorts, signal);
+    if (this.#mayMislead) await this.hasKubernetesData(signal);
+  }
+
+  /** If no member can be searched, the last result still counts. */
+  async hasKubernetesData(signal: AbortSignal): Promise<boolean> {
+    const found = await detectKubernetes(this.#context, this.#session.clientPorts, signal);
+    this.#isKubernetes = found ?? this.#isKubernetes;
+    return this.#isKubernetes === true;
   }
 
   /** Returns the raft entry. */
@@ -71,7 +77,12 @@ export class Announcement {
   /** Returns a warning if the members have closed the record. */
   async check(): Promise<readonly string[]> {
     if (!this.#mayMislead) return [];
-    return await warnIfClosed(this.#context, this.#session.clientPorts, this.#roles);
+    return await warnIfClosed(
+      this.#context,
+      this.#session.clientPorts,
+      this.#roles,
+      this.#isKubernetes,
+    );
   }
 
   get #roles(): Roles {

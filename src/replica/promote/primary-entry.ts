@@ -36,7 +36,7 @@ export function encodePrimaryTxn(
   checkpointPrefix: string,
   record: Omit<PrimaryRecord, 'isOpen'>,
   mayMislead: boolean,
-  isKubernetes: boolean,
+  isKubernetes: boolean | undefined,
 ): Uint8Array {
   const key = primaryKey(checkpointPrefix, record);
   const txn = new Writer();
@@ -50,14 +50,14 @@ export function encodePrimaryTxn(
 }
 
 /**
- * Waits for as long as a member is searching. Returns false if none can be read, which leaves the
+ * Waits for as long as a member is searching. Returns undefined if none can be read, which leaves the
  * decision to `KUBERNETES_KEYS`. Needs no leader, and rejects only if the signal is aborted.
  */
 export async function detectKubernetes(
   context: Context,
   options: ClientPortsOptions,
   signal: AbortSignal,
-): Promise<boolean> {
+): Promise<boolean | undefined> {
   const read = (client: EtcdClient): Promise<boolean> => {
     client.requiresLeader = false;
     return hasKubernetesKeys(client, keyFilterOf(context.config), { serializable: true });
@@ -68,7 +68,7 @@ export async function detectKubernetes(
   } catch (error) {
     signal.throwIfAborted();
     context.logger.warn({ reason: errorText(error) }, "could not search for Kubernetes' keys");
-    return false;
+    return undefined;
   }
 }
 
@@ -102,13 +102,19 @@ async function readStandbyRecord(
   }
 }
 
-/** Returns the warning for a promoted standby whose members may have closed the record. */
+/**
+ * Returns the warning for a promoted standby whose members may have closed the record.
+ *
+ * @param isKubernetes from `detectKubernetes`, for a record that cannot be read in time
+ */
 export async function warnIfClosed(
   context: Context,
   options: ClientPortsOptions,
   roles: Roles,
+  isKubernetes: boolean | undefined,
 ): Promise<readonly string[]> {
   const record = await readStandbyRecord(context, options, roles);
-  if (record?.isOpen) return [];
-  return [`${record ? '' : 'if this cluster serves Kubernetes, '}${describeClosed(roles)}`];
+  const isClosed = record ? !record.isOpen : isKubernetes;
+  if (isClosed === false) return [];
+  return [`${isClosed ? '' : 'if this cluster serves Kubernetes, '}${describeClosed(roles)}`];
 }

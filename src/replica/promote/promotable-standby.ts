@@ -39,7 +39,6 @@ import type { ReplicaSession } from '../session/session.ts';
 import { Announcement } from './announcement.ts';
 import { isLogComplete } from './failover-blocker.ts';
 import { readLeasesToExtend } from './granted-leases.ts';
-import { detectKubernetes } from './primary-entry.ts';
 import type { Promotable, TransferHooks } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { saveFirstBase } from './standby-base.ts';
@@ -207,7 +206,7 @@ export class PromotableStandby implements Promotable {
   }
 
   async hasKubernetesData(signal: AbortSignal): Promise<boolean> {
-    return await detectKubernetes(this.#context, this.#session.clientPorts, signal);
+    return await this.#announcement.hasKubernetesData(signal);
   }
 
   async checkCompaction(signal: AbortSignal): Promise<readonly string[]> {

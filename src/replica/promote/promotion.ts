@@ -303,7 +303,9 @@ export class ReplicaPromotion implements Promotion {
   #warnAboutProblems(): void {
     // `#checkAlarm` has better advice, and a lost source cannot be compared.
     const covered: readonly string[] = ['STANDBY_ALARM', 'STANDBY_UNCOMPARED'];
-    const problems = this.#options.standby.problems.filter(({ code }) => !covered.includes(code));
+    const problems = this.#options.standby.problems.filter(
+      ({ code, endsWithPromotion }) => !(endsWithPromotion || covered.includes(code)),
+    );
     const { testClient = [] } = this.#options.standby;
     this.#extraWarnings.push(...problems.map(describeProblem).concat(testClient));
   }

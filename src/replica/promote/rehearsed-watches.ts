@@ -7,7 +7,7 @@ import type { PromotionRequest } from '../../server/promotion/types.ts';
 const AFFECTED_WATCHERS =
   'a watcher that has started or received a change while the standby was writable';
 
-export const RESTART_AFTER_UNDO = `open watches continue after the undo, but ${AFFECTED_WATCHERS} is ahead of the source, and silently misses changes: restart those afterwards, proxies first`;
+export const RESTART_AFTER_UNDO = `open watches continue after the undo unless they require a leader, but ${AFFECTED_WATCHERS} is ahead of the source, and silently misses changes: restart those afterwards, proxies first`;
 
 export const RESTART_AFTER_FAILOVER = `${AFFECTED_WATCHERS} keeps the test's writes, and misses the source's from that time: restart those, proxies first`;
 

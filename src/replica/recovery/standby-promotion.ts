@@ -80,6 +80,7 @@ export class ReplicaStandbyPromotion {
   #source = 0n;
   #mark: StandbyOnlyMark | undefined;
   #revision = 0;
+  #isKubernetes: boolean | undefined;
   #hasPrepared = false;
   #ownData: OwnData | undefined;
   /** True once the standby is known to have had clients of its own. */
@@ -204,8 +205,8 @@ export class ReplicaStandbyPromotion {
     this.#compaction ??= checkStandbyCompaction(this.#context, clientPorts, signal);
     await this.#requireUnserved(survey, mark, signal);
     if (this.#request.skipCompaction) {
-      if (await detectKubernetes(this.#context, clientPorts, signal))
-        throw kubernetesRefusal(this.#request, true);
+      this.#isKubernetes = await detectKubernetes(this.#context, clientPorts, signal);
+      if (this.#isKubernetes) throw kubernetesRefusal(this.#request, true);
       this.#warnings.add(MAY_KEEP_LOST_WRITES);
     }
     this.#warnOfUnknowns(survey);
@@ -221,7 +222,8 @@ export class ReplicaStandbyPromotion {
     if (this.#request.dryRun || !this.#mayBeClosed) return;
     const { real: members, ports } = required(this.#survey, "the standby's members");
     const roles = { primary: ports.clusterId, standby: this.#source };
-    for (const text of await warnIfClosed(this.#context, { members, http, peerTls }, roles))
+    const clientPorts = { members, http, peerTls };
+    for (const text of await warnIfClosed(this.#context, clientPorts, roles, this.#isKubernetes))
       this.#warnings.add(text);
   }
 

@@ -1,3 +1,4 @@
+import { IndexGap } from '../../../src/replica/core/index-gap.ts';
 // @module-tag ci
 
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -422,4 +423,16 @@ test.each([{ hasQuorum: false }, { lacksSnapshot: true }])(
 test("a failover's dry run reports no loss for entries that the election will deliver", async () => {
   const standby = Object.assign(new CaughtUpStandby(0, false), { confirmed: 0 });
   expect(await promote(standby, true, true)).toMatchObject({ ready: true, unapplied: 0 });
+});
+
+test.each([
+  [{ source: 100, standby: 2_000 }, false],
+  [{ source: 3_000, standby: 2_000 }, true],
+])('with raft indexes %o, a failover warns of tokens: %s', async (indexes, warns) => {
+  const [standby, gap] = [new CaughtUpStandby(0), new IndexGap(false)];
+  gap.tokenIssued(2_000, 0);
+  standby.problems = [...gap.problems(indexes)];
+  expect(standby.problems).toHaveLength(1);
+  const { warnings } = await promote(standby, true);
+  expect(warnings.some(({ text }) => text.includes('tokens'))).toBe(warns);
 });
