@@ -2,6 +2,7 @@ import type { Config } from '../config/options.ts';
 import { OldSourceMonitor } from '../old-source/monitor.ts';
 import type { Route } from '../server/http/routes.ts';
 import type { Mode, ModeContext } from '../server/mode.ts';
+import { clientsFile } from '../server/restarts/client-watch.ts';
 import type { PromotionRequest } from '../server/promotion/types.ts';
 import type { ClusterIds } from '../server/same-clusters.ts';
 import type { ModeStatus } from '../server/status/build-status.ts';
@@ -64,7 +65,10 @@ export class ReplicaMode implements Mode {
       STANDBY_ON_ITS_OWN.includes(roleOf(controller.state)) ? controller.store.current : undefined,
     );
     this.routes = [
-      ...switchoverRoutes(this.#switchovers),
+      ...switchoverRoutes(
+        this.#switchovers,
+        async () => (await clientsFile(context).load())?.clients,
+      ),
       ...failbackRoutes(new FailbackRequests(context, controller)),
       ...undoRoutes(this.#undos),
       ...(sync === undefined

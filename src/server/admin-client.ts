@@ -214,7 +214,7 @@ async function sendToSocket<T>(dataDir: DataDir, send: Send<T>, request: AdminRe
   }
 }
 
-function socketUrl(dataDir: DataDir): string {
+export function socketUrl(dataDir: DataDir): string {
   return `unix:${dataDir.adminSocket}`;
 }
 

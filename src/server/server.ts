@@ -258,6 +258,7 @@ export class Server<M extends Mode = Mode> {
       overview: overviewOf(assessed, nowMs),
       ...assessed,
       restarts: this.#clients.restartsIn(assessed),
+      grace_warnings: this.#clients.graceWarningsIn(assessed),
     });
     return withCompleteCommands(summarized, config);
   }

@@ -1,4 +1,12 @@
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdirSync,
+  mkdtempSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -10,6 +18,7 @@ import { type GivenFlags, loadSettings } from '../../src/config/load.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 import { buildStatus } from '../../src/server/status/build-status.ts';
 import { failoverOf } from '../../src/server/status/verdict/failover-answer.ts';
+import { until } from '../kit/until.ts';
 
 const logger = createLogger({ level: 'error', format: 'json', destination: process.stderr });
 const FENCES = 'fence-command: /bin/true\ndest-fence-command: /bin/false';
@@ -21,7 +30,7 @@ function setUp(lines: string, started = '') {
   const pair = `source-endpoints: a:1\ndest-endpoints: b:1\ndata-dir: ${dir}\n`;
   const config = join(dir, 'pair.yaml');
   writeFileSync(config, pair + lines.replace('DIR', dir), { mode: 0o600 });
-  writeFileSync(join(dir, 'last-run.yaml'), pair + started, { mode: 0o600 });
+  writeFileSync(join(dir, 'last-run.yaml'), pair + started.replace('DIR', dir), { mode: 0o600 });
   const resolve = (known: Partial<Target> = {}, flags: GivenFlags = {}) => {
     const target: Target = { source: 'raft', mode: 'mirror', isReversed: false, ...known };
     const loaded = loadSettings({ config, ...flags }, {});
@@ -106,4 +115,16 @@ test.each([
     promotion_options: { bump_margin },
   };
   expect(failoverOf(status, { answer: 'yes' }).answer).toBe(answer);
+});
+
+test("an edit counts if the command has no file, but reaches the service's socket", async () => {
+  const { dir, resolve } = setUp('skip-compaction: true', 'config: DIR/pair.yaml');
+  const changedMs = (name: string) => statSync(join(dir, name)).ctimeMs;
+  await until(() => {
+    chmodSync(join(dir, 'pair.yaml'), 0o600);
+    return changedMs('pair.yaml') > changedMs('last-run.yaml');
+  }, 'the edit to be newer');
+  const optionsOf = (isAtSocket: boolean) =>
+    resolve({ ofService: {}, isAtSocket }, { config: undefined, dataDir: dir }).options;
+  expect([true, false].map(optionsOf)).toEqual([{ skip_compaction: true }, {}]);
 });

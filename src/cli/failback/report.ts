@@ -62,7 +62,7 @@ export function endText(
           'Warning: watches that were open at the old source are not cancelled, and may miss events without an error.',
         ]),
     saved.watches_continue
-      ? `Watches at cluster ${from} continue, but may keep a key that only it had. Restart the clients that wrote there: their leases and locks may be invalid. Also restart those that watch a leader key.`
+      ? `Watches at cluster ${from} continue, but may keep a key that only it had. Restart the clients that wrote there: their leases and locks may be invalid. Also restart those that watch a leader key. A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`
       : `Restart every client that stayed at cluster ${from}: its cached revisions, leases and locks may be invalid.`,
     ...initialClusterAdvice(from, plan?.old_source.initial_cluster),
     'To move the primary back, run `etcd-syncer switchover`.',

@@ -21,6 +21,8 @@ export interface Target extends Pick<Config, 'source' | 'mode'> {
   readonly isReversed: boolean | undefined;
   /** The running service's options; undefined if none is running. */
   readonly ofService?: PromotionOptions;
+  /** True if the service has answered at the data directory's socket. */
+  readonly isAtSocket?: boolean;
 }
 
 /** One place on this host where options are stored. */
@@ -35,7 +37,11 @@ export interface Layer {
 }
 
 /** Returns the layers in order of precedence. */
-export function findLayers(loaded: LoadedConfig, { ofService }: Target, logger: Logger): Layer[] {
+export function findLayers(
+  loaded: LoadedConfig,
+  { ofService, isAtSocket }: Target,
+  logger: Logger,
+): Layer[] {
   const { config, settings } = loaded;
   const variables = { config, names: namesFrom('variable', settings), isTrusted: true };
   const lastRun = (): Layer[] => layerAt(config.dataDir.options.path);
@@ -50,7 +56,12 @@ export function findLayers(loaded: LoadedConfig, { ofService }: Target, logger: 
   const hasDataDir = !namesFrom('default', settings).includes('dataDir');
   const isOfPair = (layer: Layer): boolean =>
     ['same', 'reversed', hasDataDir && 'unknown'].includes(compare(layer.config, config));
-  return [variables, ...named, ...started.filter(isOfPair)];
+  const edits = (named.length === 0 ? lastRun() : [])
+    .filter(
+      layer => layer.isTrusted && (isAtSocket || (ofService === undefined && isOfPair(layer))),
+    )
+    .flatMap(layer => editsSinceStart({ ...layer.config, dataDir: config.dataDir }, logger));
+  return [variables, ...named, ...edits, ...started.filter(isOfPair)];
 }
 
 /** A stored option for the other mode is left out. A flag is not, so that the mode can refuse it. */

@@ -10,7 +10,13 @@ import { FENCE_TIMEOUT_SECONDS } from '../../config/options/promotion.ts';
 import type { Config } from '../../config/options.ts';
 import { inCurrentDirection } from '../../pair/direction.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
-import { failoverWith, isFence, type PromotionOptions } from '../../server/promotion/options.ts';
+import { socketUrl } from '../../server/admin-client.ts';
+import {
+  backgroundFlags,
+  failoverWith,
+  isFence,
+  type PromotionOptions,
+} from '../../server/promotion/options.ts';
 import { requireOwnOutcome } from '../../server/promotion/outcome.ts';
 import {
   CANCEL_PROMOTION_PATH,
@@ -22,6 +28,7 @@ import {
   hasEnded,
   type PromotionRequest,
   type PromotionStatus,
+  withFlags,
 } from '../../server/promotion/types.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
@@ -258,7 +265,8 @@ async function promote(
   using running = await openTarget(config, given, logger);
   try {
     const service = await verifyTarget(running, config, given, logger);
-    const { options, run } = prepare(targetOf(service));
+    const isAtSocket = running.url === socketUrl(config.dataDir);
+    const { options, run } = prepare({ ...targetOf(service), isAtSocket });
     const hasStoredOptions = service.promotion_options !== undefined;
     const remote = { running, hasStoredOptions, logger, signal };
     // The process may still exit before it gets the request, often because of the same disaster.
@@ -267,7 +275,7 @@ async function promote(
       assess: request => assessThroughRunning(remote, request),
       promote: request => promoteThroughRunning(remote, request, options),
     });
-    return { status, url: running.url };
+    return { status: withFlags(status, backgroundFlags(options)), url: running.url };
   } catch (error) {
     // Only a service keeps receiving the source's writes.
     if (!isNotListening(error) || flags.rehearsal) throw error;

@@ -177,9 +177,12 @@ export function completionText(status: PromotionStatus): string {
 }
 
 /** The JSON names locks in both lists, and the text in only one. */
-function warningsOf({ warnings, restarts = [] }: PromotionStatus): readonly PromotionIssue[] {
+function warningsOf(status: PromotionStatus): readonly PromotionIssue[] {
+  const { warnings, restarts = [], grace_warnings = [] } = status;
   const hasLocks = restarts.some(({ kind }) => kind === 'locks');
-  return warnings.filter(({ text }) => !(hasLocks && text.includes(NAMED_LIKE_A_LOCK)));
+  return warnings
+    .filter(({ text }) => !(hasLocks && text.includes(NAMED_LIKE_A_LOCK)))
+    .concat(grace_warnings.map(text => ({ text })));
 }
 
 /** A warning about revisions already has the advice, with its figures. */

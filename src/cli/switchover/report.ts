@@ -1,4 +1,5 @@
 import { printable } from '../../base/util/printable.ts';
+import { describeRestart, type Restart } from '../../server/restarts/types.ts';
 import type {
   SwitchoverAttempt,
   SwitchoverCheck,
@@ -27,6 +28,7 @@ export function planText({
   standby,
   blockers,
   warnings = [],
+  restarts,
   forwards_writes = true,
 }: SwitchoverCheck): string {
   const describe = ({ cluster_id, members, client_urls }: typeof source): string =>
@@ -46,6 +48,7 @@ export function planText({
     `  standby  ${describe(standby)}`,
     ...(blockers.length === 0 ? steps : blockers.map(text => `  blocker: ${text}`)),
     ...warnings.map(text => `  warning: ${text}`),
+    ...restartLines(restarts),
   ]);
 }
 
@@ -54,6 +57,7 @@ export function endText({ outcome, from, to, seconds, error, plan }: SwitchoverE
     const time = seconds === undefined ? '' : ` after ${seconds.toFixed(1)} s`;
     return toText([
       `Switchover complete${time}: cluster ${to} is the source, and cluster ${from} is its standby.`,
+      ...restartLines(plan?.restarts),
       'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.',
       ...initialClusterAdvice(from, plan?.source.initial_cluster),
     ]);
@@ -70,6 +74,10 @@ export function initialClusterAdvice(cluster: string, list: string | undefined):
     `Set this etcd option on the members of cluster ${cluster}, in case one loses its disk. No restart is needed:`,
     `  --initial-cluster=${list ?? '<replica.initial_cluster in `etcd-syncer status --json`>'}`,
   ];
+}
+
+function restartLines(restarts: readonly Restart[] = []): readonly string[] {
+  return restarts.map(each => `  restart, once they have moved: ${describeRestart(each)}`);
 }
 
 function toText(lines: readonly string[]): string {

@@ -1,4 +1,3 @@
-import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import { assumedQuota } from '../../download/transfer-limit.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -31,6 +30,6 @@ export async function warnIfCompacted(
 ): Promise<string[]> {
   if (!(await isCompacted(client, Buffer.from(config.checkpointPrefix), revision))) return [];
   return [
-    `the standby is compacted beyond the source's revision ${formatCount(revision)}, so watches that move to it can be cancelled despite --skip-compaction: after the switch, restart the clients that do not list again, proxies first`,
+    'the standby is compacted beyond revisions that the source has kept, so a watch that resumes from one of those is cancelled despite --skip-compaction: after the switch, restart the clients that report a compacted revision or do not see changes, proxies first',
   ];
 }

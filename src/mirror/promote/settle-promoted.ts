@@ -101,7 +101,9 @@ async function settleWithGrace(
   await inParallel(others, LOOKUPS_IN_FLIGHT, async ([id, { ttl }]) => {
     const { granted } = await retry("read a lease's TTL", () => leaseTimes(client, id));
     if (granted > ttl) return;
-    if (now() < endMs) grace.add(id);
+    // One that has expired, as during a takeover, is reported without waiting for the grace.
+    if (granted <= 0) graced.delete(id);
+    else if (now() < endMs) grace.add(id);
     if (ttl < UNWATCHED_TTL) restored.set(id, ttl);
   });
 

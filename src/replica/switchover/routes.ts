@@ -2,6 +2,8 @@ import * as z from 'zod';
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { Route } from '../../server/http/routes.ts';
+import type { Clients } from '../../server/restarts/restarts.ts';
+import { findSwitchoverRestarts } from '../../server/restarts/switchover.ts';
 import type {
   SwitchoverCheck,
   SwitchoverStatus,
@@ -36,7 +38,10 @@ export interface SwitchoverApi {
 }
 
 /** `check` responds with a `SwitchoverCheck`, and the others with /status's `switchover` field. */
-export function switchoverRoutes(api: SwitchoverApi): readonly Route[] {
+export function switchoverRoutes(
+  api: SwitchoverApi,
+  knownClients: () => Promise<Clients | undefined>,
+): readonly Route[] {
   const route = (path: string, handle: Route['handle']): Route => ({
     method: 'POST',
     path,
@@ -47,7 +52,8 @@ export function switchoverRoutes(api: SwitchoverApi): readonly Route[] {
     route(SWITCHOVER_PATHS.check, async (request, response) => {
       // An unread body counts as stalled, which would close the connection during a long check.
       request.resume();
-      replyJson(response, await api.check());
+      const [plan, clients] = await Promise.all([api.check(), knownClients()]);
+      replyJson(response, { ...plan, restarts: clients && findSwitchoverRestarts(clients) });
     }),
     route(SWITCHOVER_PATHS.begin, async (request, response) => {
       const parsed = BEGIN_BODY.safeParse(await readJson(request));

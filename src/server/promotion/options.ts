@@ -106,8 +106,13 @@ export function fenceFlag(program: string): string {
   return `--fence-command=${shellQuote(program)}`;
 }
 
+/** This option concerns the command, so a request does not have it. */
+export function backgroundFlags(options: PromotionOptions): string[] {
+  return options.leases_in_background ? ['--leases-in-background'] : [];
+}
+
 /** Lists what the options change about a failover, as flags. */
 export function describeOptions(options: PromotionOptions = {}): string {
   const fence = [options.fence_command].filter(isFence).map(fenceFlag);
-  return [...optionFlags(failoverWith(options)), ...fence].join(' ');
+  return [...optionFlags(failoverWith(options)), ...backgroundFlags(options), ...fence].join(' ');
 }

@@ -271,6 +271,8 @@ export interface PromotionStatus extends PromotionVerdict, LeaseReport {
   readonly seconds?: number | undefined;
   /** Present once clients can switch, and at the end of a dry run. Not for a rehearsal or ZooKeeper. */
   readonly restarts?: readonly Restart[] | undefined;
+  /** Where --lease-grace does not fit the known leases. */
+  readonly grace_warnings?: readonly string[] | undefined;
   readonly error?: { readonly code: string; readonly message: string } | undefined;
 }
 

@@ -17,6 +17,7 @@ import { failoverWith } from '../promotion/options.ts';
 import { situationOf } from '../status/situation.ts';
 import type { Status } from '../status/status.ts';
 import { type Known, predictMargin, predictRestarts, revisionGapOf } from './facts.ts';
+import { findGraceWarnings } from './grace-warnings.ts';
 import { type Clients, findLateRestarts } from './restarts.ts';
 import type { Restart } from './types.ts';
 
@@ -130,6 +131,12 @@ export class ClientWatch {
     const known = { ...this.#known, revisionGap: this.#gapIn(status) };
     const margin = predictMargin(status, this.#sourceRate, Date.now());
     return predictRestarts(status, known, failoverWith(status.promotion_options), margin);
+  }
+
+  /** For the stored options. A promotion's report has its own. */
+  graceWarningsIn(status: Status): readonly string[] | undefined {
+    if (situationOf(status) === 'promoted') return undefined;
+    return findGraceWarnings(this.clients, failoverWith(status.promotion_options));
   }
 
   async start(): Promise<AsyncDisposable> {

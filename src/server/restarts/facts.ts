@@ -3,6 +3,7 @@ import type { PromotionRequest, PromotionStatus } from '../promotion/types.ts';
 import { unseenMargin } from '../promotion/unseen-revisions.ts';
 import { hasLostSource } from '../status/figures.ts';
 import type { Status } from '../status/status.ts';
+import { findGraceWarnings } from './grace-warnings.ts';
 import { type Clients, findRestarts, fitsBumpLimit } from './restarts.ts';
 import { KEYS_PER_WRITE, type MirrorOutcome, type Restart } from './types.ts';
 
@@ -81,5 +82,9 @@ export function withRestarts(
   if (!(isDone || (status.dry_run && status.step === 'done'))) return status;
   const request = keepsHistory === undefined ? given : { ...given, skipCompaction: keepsHistory };
   const isFailover = request.acceptLoss && status.complete !== true;
-  return { ...status, restarts: findRestarts({ clients, request, isFailover, isDone, mirror }) };
+  return {
+    ...status,
+    restarts: findRestarts({ clients, request, isFailover, isDone, mirror }),
+    grace_warnings: findGraceWarnings(clients, request),
+  };
 }

@@ -72,8 +72,9 @@ function proxies(facts: RestartFacts): Restart | undefined {
   if (!mayBeSimple(facts.clients.tokenKind)) return undefined;
   return {
     kind,
-    clients: 'any grpc-proxy whose clients watch with a password, and then those clients',
-    reason: 'it resumes their watches with a token that only the old primary knows',
+    clients:
+      "any grpc-proxy whose clients watch with a password, and then those clients, and any watcher that does not log in again, such as npm's etcd3",
+    reason: 'their watches resume with a token that only the old primary knows',
   };
 }
 
@@ -209,7 +210,7 @@ function unexamined({ clients, isFailover, mirror }: RestartFacts): Restart | un
 }
 
 /** A backtick would make a key's name look like a command. */
-function listNames(names: readonly string[]): string {
+export function listNames(names: readonly string[]): string {
   const shown = names
     .slice(0, SHOWN_NAMES)
     .map(name => quote(name.slice(0, NAME_CHARACTERS)).replaceAll('`', '\\x60'));

@@ -170,6 +170,8 @@ export interface Status extends SourceSections {
   readonly failover?: FailoverStatus;
   /** The clients that a failover would leave in need of a restart. Absent until they have been surveyed. */
   readonly restarts?: readonly Restart[] | undefined;
+  /** Where --lease-grace does not fit the known leases. */
+  readonly grace_warnings?: readonly string[] | undefined;
   readonly tokens?: TokenStatus | undefined;
   /** The value of --mode; undefined = the process runs an older release. */
   readonly mode?: ModeName;

@@ -33,5 +33,5 @@ test('`status` shows reversed roles, and no row before the first switchover', ()
   const textAt = (count: number) =>
     formatStatus({ ...FOLLOWING, switchover: { count, reversed: count % 2 === 1 } });
   expect(textAt(0)).not.toContain('switchover');
-  expect(textAt(1)).toMatch(/switchover +1 completed, roles are REVERSED/);
+  expect(textAt(1)).toMatch(/switchover +1 completed \(counting failbacks\), roles are REVERSED/);
 });

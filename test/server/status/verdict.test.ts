@@ -1,9 +1,11 @@
 import { describe, expect, test } from 'vitest';
 import { ERROR_CODES } from '../../../src/base/errors/error-codes.ts';
+import { MAY_KEEP_LOST_WRITES } from '../../../src/server/promotion/skip-compaction.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 import { buildStatus } from '../../../src/server/status/build-status.ts';
 import { PHASES } from '../../../src/server/status/fields/phase.ts';
 import type { Status } from '../../../src/server/status/status.ts';
+import { conditionsOf } from '../../../src/server/status/verdict/conditions.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
 import { FOLLOWING } from './example-status.ts';
 
@@ -207,6 +209,19 @@ describe('the verdict', () => {
   ] as const)('reflects a promotion %s', (_, step, promoted_before, state) => {
     const promotion: Partial<PromotionStatus> = { step, promoted_before, warnings: [] };
     expect(verdictOf({ ...promoted, promotion: promotion as PromotionStatus }).state).toBe(state);
+  });
+
+  test.each([
+    [MAY_KEEP_LOST_WRITES, 'met', 'may keep a write'],
+    ['clients are still renewing leases', 'unmet', 'at the promotion, clients were still'],
+    ['a client wrote 23 s ago (key "a")', 'unmet', '23 s before the promotion (key'],
+  ])('looks back on the warning "%s"', (text, state, evidence) => {
+    const promotion: Partial<PromotionStatus> = { step: 'done', warnings: [{ text }] };
+    const conditions = conditionsOf({ ...promoted, promotion: promotion as PromotionStatus }, 0);
+    expect(conditions.find(({ name }) => name === 'promotion')).toMatchObject({
+      state,
+      evidence: expect.stringContaining(evidence),
+    });
   });
 
   test.each(['unreachable', 'replaced'] as const)('warns if the old source is %s', state => {

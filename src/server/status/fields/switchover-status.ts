@@ -1,3 +1,5 @@
+import type { Restart } from '../../restarts/types.ts';
+
 /** With --mode=replica: the direction of replication, and this process's latest switchover. */
 export interface SwitchoverStatus {
   /** The number of completed switchovers. */
@@ -51,6 +53,8 @@ export interface SwitchoverCheck {
   readonly blockers: readonly string[];
   /** Problems that do not stop it. Older processes omit them. */
   readonly warnings?: readonly string[];
+  /** For clients that move to the new source. Absent before the first survey of the clients. */
+  readonly restarts?: readonly Restart[] | undefined;
 }
 
 interface CheckedCluster {

@@ -85,6 +85,7 @@ function mainRows(status: Status): readonly Row[] {
     ['snapshot', sending?.snapshot && `to ${sending.id}: ${describeSnapshot(sending.snapshot)}`],
     ['promotion', isCurrent && !isRehearsed ? describePromotion(promotion) : undefined],
     ...leaseRows(promotion ?? {}),
+    ...(status.grace_warnings ?? []).map((text): Row => ['warning', text]),
     ['rehearsal', status.rehearsal && describeRehearsal(status.rehearsal)],
     ['record', status.primary_record && describePrimary(status.primary_record)],
     ['old source', status.old_source && describeOldSource(status.old_source)],

@@ -37,7 +37,7 @@ export function describeSwitchovers(status: SwitchoverStatus): string | undefine
     ...(active === undefined ? [] : [describeSwitchoverStep(active)]),
     ...(attempt?.step === 'rolled-back' ? [`rolled back, started at ${attempt.started_at}`] : []),
     ...(status.rollback_suspended ? [ROLLBACK_SUSPENDED] : []),
-    ...(count === 0 ? [] : [`${count} completed, roles are ${roles}`]),
+    ...(count === 0 ? [] : [`${count} completed (counting failbacks), roles are ${roles}`]),
   ];
   return parts.length === 0 ? undefined : parts.join('; ');
 }

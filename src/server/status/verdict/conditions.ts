@@ -8,6 +8,7 @@ import {
 } from '../../../base/util/units.ts';
 import { CLOSED } from '../../../clusters/primary/record.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
+import { MAY_KEEP_LOST_WRITES } from '../../promotion/skip-compaction.ts';
 import { describeChangedKeys } from '../fields/audit-status.ts';
 import {
   describeHold,
@@ -330,15 +331,23 @@ function checkPromotionResult(status: Status): ReturnType<Check> {
   if (promotion === undefined || old_source?.state === 'standby') return [problem];
   // The record itself says whether it is still closed.
   const warnings = promotion.warnings.filter(({ text }) => !text.includes(CLOSED));
+  // The operator has chosen that cost, and nothing can remedy it.
+  const unexpected = warnings.filter(({ text }) => text !== MAY_KEEP_LOST_WRITES);
   return [
     problem,
-    // A warning is worded once, and shown for much longer.
-    ...warnings.map(({ code, text }) => ({
-      ...unmet(text.replace(/ s ago$/, ' s before the promotion')),
-      code,
-    })),
-    met('the promotion had no warnings'),
+    ...unexpected.map(({ code, text }) => ({ ...unmet(inRetrospect(text)), code })),
+    met(
+      unexpected.length < warnings.length ? MAY_KEEP_LOST_WRITES : 'the promotion had no warnings',
+    ),
   ];
+}
+
+/** A warning is worded once, and shown for much longer. */
+function inRetrospect(warning: string): string {
+  return warning
+    .replace(/ s ago\b/, ' s before the promotion')
+    .replace(/^the source is still /, 'at the promotion, the source was still ')
+    .replace(/^clients are still /, 'at the promotion, clients were still ');
 }
 
 export function describeBacklog({ entries, seconds }: Status['lag']): string {

@@ -29,6 +29,7 @@ export class ClientWatch {
   readonly clients = { registrations: [], locks: [], leaders: [], applications: [] };
   readonly start = nothing;
   readonly restartsIn = nothing;
+  readonly graceWarningsIn = nothing;
 }
 
 export class WorkspaceWatch {

@@ -1,0 +1,29 @@
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { ClientSurvey } from '../../clusters/clients/survey.ts';
+import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
+import { listNames } from './restarts.ts';
+
+/** Says where --lease-grace does not fit the leases of the last survey; undefined if it fits. Pure. */
+export function findGraceWarnings(
+  { registrations, locks, leaders, isPartial }: ClientSurvey,
+  { leaseGrace, leaseGracePrefixes = [] }: GraceOptions,
+): readonly string[] | undefined {
+  if (leaseGrace === 0) return undefined;
+  const graced = leaseGracePrefixes.map(utf8ToByteString);
+  const exclusive = [...locks, ...leaders].map(({ prefix }) => prefix);
+  const delayed = exclusive.filter(
+    folder => graced.length === 0 || graced.some(prefix => folder.startsWith(prefix)),
+  );
+  const known = [...exclusive, ...registrations.map(({ prefix }) => prefix)];
+  const unused = graced.filter(
+    prefix => !known.some(each => each.startsWith(prefix) || prefix.startsWith(each)),
+  );
+  const warnings = [
+    delayed.length > 0 &&
+      `--lease-grace covers locks (${listNames(delayed)}), so a dead holder keeps one ${leaseGrace} s longer: list only registrations in --lease-grace-prefix`,
+    unused.length > 0 &&
+      !isPartial &&
+      `no registration is known under ${listNames(unused)}: check --lease-grace-prefix`,
+  ].filter(text => text !== false);
+  return warnings.length > 0 ? warnings : undefined;
+}

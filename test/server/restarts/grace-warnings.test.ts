@@ -1,0 +1,25 @@
+import { expect, test } from 'vitest';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
+import { findGraceWarnings } from '../../../src/server/restarts/grace-warnings.ts';
+
+const group = (prefix: string) => [{ prefix: prefix as ByteString, count: 1 }];
+const CLIENTS = { ...UNEXAMINED, registrations: group('/services/'), locks: group('/jobs/l/') };
+
+test.each([
+  [0, [], false, undefined],
+  [180, [], false, 'covers locks ("/jobs/l/")'],
+  [180, ['/jobs/'], true, 'covers locks'],
+  [180, ['/services/shop/'], false, undefined],
+  [180, ['/services/', '/typo/'], false, 'known under "/typo/":'],
+  [180, ['/typo/'], true, undefined],
+])(
+  'a grace of %i s for %j (partial survey: %s)',
+  (leaseGrace, leaseGracePrefixes, isPartial, text) => {
+    const warnings = findGraceWarnings(
+      { ...CLIENTS, isPartial },
+      { leaseGrace, leaseGracePrefixes },
+    );
+    expect(warnings).toEqual(text && [expect.stringContaining(text)]);
+  },
+);

@@ -1,0 +1,16 @@
+import { expect, test } from 'vitest';
+import { endText } from '../../../src/cli/switchover/report.ts';
+import { UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
+import { findSwitchoverRestarts } from '../../../src/server/restarts/switchover.ts';
+import type { SwitchoverCheck } from '../../../src/server/status/fields/switchover-status.ts';
+
+test.each([
+  ['none', 0],
+  ['jwt', 0],
+  ['simple', 1],
+] as const)('with tokens of kind %s, a switchover names %i restarts', (tokenKind, count) => {
+  const restarts = findSwitchoverRestarts({ ...UNEXAMINED, tokenKind, applications: ['Vault'] });
+  const plan = { source: {}, restarts } as SwitchoverCheck;
+  const text = endText({ outcome: 'completed', from: 'a', to: 'b', plan });
+  expect(text.match(/^ +restart/gm) ?? []).toHaveLength(count);
+});
