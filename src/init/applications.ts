@@ -51,15 +51,17 @@ export function choosePromotion(facts: Facts): Choice[] {
   const isEmpty = contents?.hasKeys === false;
   return [
     ...(config.leaseGrace === 0 ? [] : chooseGrace(usage, config)),
-    ...(given.skipCompaction === false ? [] : [chooseWatches(usage, isEmpty)]),
+    ...(given.skipCompaction === false ? [] : [chooseWatches(usage, isEmpty, config)]),
   ];
 }
 
 function chooseGrace(usage: ClientSurvey, config: Config): Choice[] {
   const { registrations, isPartial } = usage;
   const exclusive = [...usage.locks, ...usage.leaders];
+  const isGiven = config.leaseGrace !== undefined;
+  const length = isGiven ? '' : ` ${GRACE} outlasts gRPC's longest reconnection delay.`;
   const grace = {
-    reason: `After a failover, the service gives leases a grace, so that registrations survive. ${GRACE} outlasts gRPC's longest reconnection delay.`,
+    reason: `After a failover, the service gives leases a grace, so that registrations survive.${length}`,
     settings: { leaseGrace: GRACE, leasesInBackground: true },
   };
   if (config.leaseGracePrefix.length > 0) return [grace];
@@ -70,6 +72,10 @@ function chooseGrace(usage: ClientSurvey, config: Config): Choice[] {
   }
   const leaseGracePrefix = gracePrefixes(registrations, exclusive);
   const delay = `would delay a takeover under ${listed(exclusive)}`;
+  if (leaseGracePrefix.length === 0 && isGiven) {
+    const reason = `That grace ${delay}: list your registrations in lease-grace-prefix.${sampled}`;
+    return [grace, { reason, settings: {} }];
+  }
   if (leaseGracePrefix.length === 0) {
     const reason = `A grace for all leases ${delay}. If you add registrations, set lease-grace to ${GRACE}, with their lease-grace-prefix.${sampled}`;
     return [{ reason, settings: {} }];
@@ -95,8 +101,8 @@ function gracePrefixes(
   return [...new Set(prefixes)].sort();
 }
 
-function chooseWatches({ registrations }: ClientSurvey, isEmpty: boolean): Choice {
-  if (registrations.length === 0 && !isEmpty) {
+function chooseWatches({ registrations }: ClientSurvey, isEmpty: boolean, config: Config): Choice {
+  if (registrations.length === 0 && !isEmpty && !config.skipCompaction) {
     const reason =
       'No registration was found, so a failover compacts, and watchers must list again. If yours do not, set skip-compaction.';
     return { reason, settings: {} };

@@ -327,6 +327,17 @@ describe("the source's applications", () => {
     expect(plan(factsOf(each)).summary[0]).toMatch(new RegExp(`^Mirror.*${reason}.*two holders`));
   });
 
+  test.each([[[]], [[LOCK]]])('the reasons fit the given options (%#)', found => {
+    const reasons = (given = {}) =>
+      plan(factsOf({ given, source: using(...found) }))
+        .choices.map(({ reason }) => reason)
+        .join();
+    expect(reasons()).toMatch(/180s.*a failover compacts/);
+    const text = reasons({ leaseGrace: '40', skipCompaction: true });
+    expect(text).toMatch(/gives leases a grace.*Watches continue/);
+    expect(text).not.toMatch(/180s|a failover compacts/);
+  });
+
   test('an option that is turned off takes its companions with it', () => {
     const given = { leaseGrace: '0', skipCompaction: false };
     expect(optionsOf({ given, source: using(PROVIDER, LOCK) })).toEqual({
