@@ -58,7 +58,10 @@ export function requireCompatibleVersions(
   const isNotOlder = Math.min(...standbyMinors) >= Math.max(...sourceMinors);
   const isWithinOneMinor = Math.max(...standbyMinors) <= Math.min(...sourceMinors) + 1;
   if (isSupported && isNotOlder && isWithinOneMinor) return;
-  const text = `the source runs ${source.join(', ')} and the standby runs ${standby.join(', ')}`;
+  const rule = isSupported
+    ? "the standby needs the source's minor version or the next one"
+    : `replica mode needs etcd 3.${FIRST_MINOR} to 3.${LAST_MINOR}`;
+  const text = `the source runs ${source.join(', ')} and the standby runs ${standby.join(', ')}, but ${rule}`;
   throw new SyncerError('STANDBY_VERSION', text);
 }
 

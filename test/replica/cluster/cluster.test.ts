@@ -101,6 +101,13 @@ test.each([
   else expect(validate).toThrow(expect.objectContaining({ code: 'STANDBY_VERSION' }));
 });
 
+test.each([
+  ['3.4.23', '3.4.23', 'needs etcd 3.5 to 3.7'],
+  ['3.6.14', '3.5.30', "needs the source's minor version or the next one"],
+])('the refusal of %s and %s says what is needed', (source, standby, text) => {
+  expect(() => requireCompatibleVersions([source], [standby])).toThrow(text);
+});
+
 test('detects releases that reject different requests', () => {
   expect(mayDiffer(['3.5.30'], ['3.5.30'])).toBe(false);
   expect(mayDiffer(['3.5.30'], ['3.5.16'])).toBe(true);
