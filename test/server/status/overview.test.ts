@@ -228,6 +228,18 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     expect(formatStatus(status, {}, true)).toContain('the reason');
   });
 
+  test.each([
+    [{ name: 'a', url: 'http://a' }, true],
+    [undefined, undefined],
+  ])('with the active instance %j, the wait for an adoption is resolved: %s', (writer, is) => {
+    const status = statusIn('healthy', () => ({
+      phase: 'standby',
+      ha: { role: 'standby', writer } as never,
+      last_errors: [{ at: '2100-01-01T00:00:00Z', code: 'ADOPTION_WAITING', message: 'waiting' }],
+    }));
+    expect(status.last_errors[0]?.resolved).toBe(is);
+  });
+
   test('the lag is unknown, not zero, while the source is down', () => {
     expect(recorded(mode, 'source-down').history.points.at(-1)?.lag_unknown).toBe(true);
     expect(formatStatus(statusIn('source-down'), {}, true)).toMatch(/^lag +unknown$/m);

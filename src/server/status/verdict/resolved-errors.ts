@@ -1,4 +1,5 @@
 import { ERROR_CODES, isAboutSource, isErrorCode } from '../../../base/errors/error-codes.ts';
+import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
 import { RETRIED_WITHIN_MS } from './verdict.ts';
 
@@ -23,6 +24,8 @@ export function withResolvedErrors(status: Status): Status {
 function isResolved({ at, code }: RecentError, status: Status): boolean {
   const { overview, verdict, replicated_at = '' } = status;
   if (overview === undefined || !isErrorCode(code) || verdict?.code === code) return false;
+  // A passive instance replicates nothing, but an active one proves that the adoption is over.
+  if (code === 'ADOPTION_WAITING' && situationOf(status) === 'passive') return true;
   const { about, effect } = ERROR_CODES[code];
   if (about === 'request' || about === 'promotion' || about === 'history') return false;
   if (effect === 'reported' && code !== 'REPLICATION_STALLED') return false;
