@@ -20,6 +20,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
+import { hasRevisions } from '../guards/revisions.ts';
 import type { Source } from '../source/source.ts';
 import { describeReturningTokens } from '../tokens/issuers.ts';
 import type { Baseline } from './baseline.ts';
@@ -38,6 +39,8 @@ import { findLaterWrite, saveForUndo } from './own-writes.ts';
 import { cleanupOfRehearsal, takeBack } from './take-back.ts';
 
 const SAMPLE_MS = 1_000;
+const RESTART_WATCHERS =
+  "a watcher that returns to the source, as those behind a gateway do, resumes at the standby's revision, and silently misses changes: restart those after the undo, proxies first";
 
 export interface MirrorUndo {
   readonly plan: UndoPlan;
@@ -96,6 +99,7 @@ export async function planUndo(
     ...(damage ? await describeDamage(standby, damage) : []),
     isRoot && isRehearsal && (await describeWriters(standby)),
     ...(isRehearsal || blockers.length > 0 ? [] : await warnOfLostLeases(context, client)),
+    !isRehearsal && hasRevisions(config.source) && RESTART_WATCHERS,
     ...(isRoot ? await cleanup.describe() : []),
     isRoot &&
       config.source !== 'zookeeper' &&
