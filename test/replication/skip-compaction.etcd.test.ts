@@ -188,3 +188,35 @@ longTest("a replica's undo warns of the watchers that have seen the rehearsal", 
   await expectView('a,b', restarted);
   await expectView('a,test', ...pair.nearby);
 });
+
+longTest("Kubernetes' data is also found in a stopped mirror's backlog", async () => {
+  await using pair = await startPair(['--source=watch']);
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  await pair.syncer.kill();
+  await run(
+    pair.source,
+    ...Array<string>(20).fill('put x 1'),
+    'put /registry/namespaces/default 1',
+  );
+  expect(await pair.command([...FAILOVER, SKIP], 3)).toContain(`${SKIP}=false`);
+});
+
+longTest("a mirror's repeated promotion, and its undo, name the restarts", async () => {
+  await using pair = await startPair(['--source=watch']);
+  const { source, syncer, command } = pair;
+  const [, lease] = (await source.etcdctl(['lease', 'grant', '30'])).split(' ');
+  await source.etcdctl(['put', `jobs/${lease?.replace(/^0+/, '')}`, '', `--lease=${lease}`]);
+  syncer.start();
+  await syncer.caughtUp();
+  await using _ = pair.start([...FAILOVER, SKIP, '--lease-grace=15']);
+  await syncer.until(({ promotion }) => promotion?.step === 'settling leases');
+  await syncer.kill();
+  const report = await command([...FAILOVER, '--lease-grace=0']);
+  expect(report).toContain('--lease-grace stays 15');
+  expect(report).toContain('--skip-compaction stays true');
+  expect(report).toContain('a dead holder keeps one 15 s longer');
+  expect(report).toContain('restart: holders and waiters');
+  expect(report).not.toContain('never sent are lost');
+  expect(await command([...UNDO, '--dry-run'])).toContain('silently misses changes');
+});

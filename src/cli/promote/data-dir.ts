@@ -18,6 +18,7 @@ import { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
 
 const POLL_MS = 50;
+const UNFINISHED = 'interrupted before the promotion had finished: run the same command again';
 
 /** Promotes in this process, from the data directory of a stopped etcd-syncer in mirror mode. */
 export async function fromDataDir(given: Context, signal: AbortSignal): Promise<PromotionMethod> {
@@ -71,11 +72,10 @@ async function promoteInProcess(
   }
   if (activeHint !== undefined) throw new SyncerError('PROMOTE_STANDBY', activeHint);
   const { promotion } = server.status();
-  if (promotion === undefined || !hasEnded(promotion)) {
-    throw new SyncerError(
-      'INTERRUPTED',
-      'interrupted before the promotion had finished: run the same command again',
-    );
-  }
-  return promotion;
+  if (promotion === undefined || !hasEnded(promotion))
+    throw new SyncerError('INTERRUPTED', UNFINISHED);
+  const { error, promoted_at } = promotion;
+  // The server's own text speaks of a service, and none is running.
+  const wasStopped = signal.aborted && promoted_at !== undefined && error?.code === 'INTERRUPTED';
+  return wasStopped ? { ...promotion, error: { ...error, message: UNFINISHED } } : promotion;
 }

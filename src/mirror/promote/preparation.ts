@@ -92,13 +92,17 @@ export class Preparation {
     await leases.stopKeepalives();
   }
 
-  async raiseIndex({ destination }: PromotionPipeline, signal: AbortSignal): Promise<void> {
+  async raiseIndex(
+    { destination }: PromotionPipeline,
+    signal: AbortSignal,
+    request = this.#options.request,
+  ): Promise<void> {
     const tokens = await raiseIndex(this.#context, {
       client: destination.client,
       sourceId: this.#options.clusterId,
       isRaft: this.#context.config.source === 'raft',
       facts: this.#readiness.facts,
-      request: this.#options.request,
+      request,
       onProgress: (done, total) => {
         this.#steps.enter('raising the raft index');
         this.#steps.onProgress(done, total);

@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { retry } from '../../base/util/retry.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
-import type { Checkpoint, OpenedCheckpoint } from '../../checkpoint/types.ts';
+import type { Checkpoint, OpenedCheckpoint, Opening } from '../../checkpoint/types.ts';
 import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -61,6 +61,7 @@ type PromotionContext = Context & Pick<RunContext, 'errors'>;
  */
 export class MirrorPromotion {
   readonly request: PromotionRequest;
+  resumedGrace: Promotion['resumedGrace'];
   readonly #context: PromotionContext;
   readonly #options: PromotionOptions;
   readonly #readiness: PromotionReadiness;
@@ -229,7 +230,6 @@ export class MirrorPromotion {
    */
   async run(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     this.#checks.collect(this.#options.findWarnings?.(replication, signal));
-    await this.#checks.admit(this.request, replication, signal);
     await this.#assess(replication, signal);
     const { key } = this.#store(replication.destination.client);
     await this.#checks.findLeftovers(replication, key, signal);
@@ -263,6 +263,7 @@ export class MirrorPromotion {
       endedAt: found.index,
       confirmed: found.index,
       revision: found.revision,
+      lost: found.opening?.isComplete ? 0 : undefined,
       // The original request decided this, and a later request cannot change it.
       isRaised: found.opening?.bumpTo !== undefined,
       held: replication.destination.auth?.held ?? [],
@@ -279,6 +280,8 @@ export class MirrorPromotion {
         'the local state is behind the destination: leases that it does not know are left to expire',
       );
     }
+    if (found.opening?.areLeasesSettled === false)
+      await this.#recall(replication, found.opening, signal);
     if (this.isOpen) return await this.#announce(replication.destination.client, found, signal);
     if (found.opening?.bumpTo !== undefined) {
       await this.#readiness.readPermissions(replication.destination.client, signal);
@@ -321,6 +324,21 @@ export class MirrorPromotion {
     this.#steps.enter('done');
   }
 
+  /** Finds again what an interrupted promotion knew of its clients, since its report may be lost. */
+  async #recall(
+    replication: PromotionPipeline,
+    opening: Opening,
+    signal: AbortSignal,
+  ): Promise<void> {
+    this.#checks.compareOptions(this.request, opening);
+    if (this.isOpen) {
+      await this.#readiness.readLockKeys(replication);
+      await this.#preparation.raiseIndex(replication, signal, { ...this.request, dryRun: true });
+    }
+    const { leaseGrace, leaseGracePrefixes = [] } = opening;
+    this.resumedGrace = { leaseGrace, leaseGracePrefixes };
+  }
+
   /** Leases are not settled, since their owners stay at the source. */
   async #rehearse(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
     const { client } = replication.destination;
@@ -357,6 +375,8 @@ export class MirrorPromotion {
     if (rehearsal?.blocker !== undefined) throw rehearsal.blocker;
     if (!rehearsal && (await this.#readiness.isBlockedByAlarm(client, signal))) return;
     await this.#readiness.drain(replication, barrier, limitMs, signal);
+    // The backlog may have brought the data that rules the request out.
+    await this.#checks.admit(request, replication, signal);
     await this.#readiness.readRevision(client, signal);
     await this.#readiness.readCheckpoint(replication, signal, rehearsal?.checkpoint);
     // The steps below would have to write.

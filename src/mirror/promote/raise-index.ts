@@ -56,7 +56,12 @@ export async function raiseIndex(
     const { bumpLimit } =
       request === FINISH_REQUEST ? failoverWith(storedOptions(context.config)) : request;
     const rise = await pad(promotion, { index, needed: gap, wanted: gap + margin }, bumpLimit);
-    return compareIssuers(source, { ...standby, index: index + rise });
+    const raised = { ...standby, index: index + rise };
+    const sourceId = promotion.sourceId.toString(16);
+    // A resumed promotion reports the gap again, without asking the source.
+    if (rise < gap && !request.rehearsal)
+      await issuersFile(context).save({ sourceId, source, standby: raised });
+    return compareIssuers(source, raised);
   } catch (error) {
     signal.throwIfAborted();
     context.logger.warn(

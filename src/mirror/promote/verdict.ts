@@ -181,7 +181,7 @@ function lossWarnings(
   if (facts.diverged !== undefined) {
     const text = `the source's history has diverged (${facts.diverged}): the destination has the earlier history up to source revision ${facts.revision}, and none of the writes since`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });
-  } else if (!isSourceAnswering) {
+  } else if (!isSourceAnswering && facts.lost !== 0) {
     // A process that only finds the promotion's record has not looked the time up.
     const unknown =
       endedAt === undefined ? '; it is not known when replication was last caught up' : '';

@@ -32,6 +32,8 @@ export interface Promotion {
   readonly status: PromotionStatus | undefined;
   /** --skip-compaction as it applies. A resumed promotion has it from its record. */
   readonly keepsHistory?: boolean;
+  /** Mirror mode only: the grace in the record of an unfinished promotion that this one resumes. */
+  readonly resumedGrace?: Pick<PromotionRequest, 'leaseGrace' | 'leaseGracePrefixes'> | undefined;
   /** Mirror mode only. A `migration` has no clients of etcd yet. */
   readonly mirror?: MirrorOutcome | 'migration' | undefined;
   /** The phase to report for the process; undefined = report the replication's phase. */

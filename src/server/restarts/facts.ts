@@ -74,17 +74,20 @@ function predictRevisions(
 /** Returns the promotion's status, with its restarts once clients can switch or a dry run has ended. */
 export function withRestarts(
   status: PromotionStatus,
-  { request: given, mirror, keepsHistory }: Pick<Promotion, 'request' | 'keepsHistory' | 'mirror'>,
+  promotion: Pick<Promotion, 'request' | 'keepsHistory' | 'resumedGrace' | 'mirror'>,
   clients: Clients,
 ): PromotionStatus {
-  if (status.promoted_before || status.rehearsal || mirror === 'migration') return status;
+  const { mirror, keepsHistory, resumedGrace } = promotion;
+  const wasFinished = status.promoted_before && resumedGrace === undefined;
+  if (wasFinished || status.rehearsal || mirror === 'migration') return status;
   const isDone = status.complete !== undefined;
   if (!(isDone || (status.dry_run && status.step === 'done'))) return status;
+  const given = { ...promotion.request, ...resumedGrace };
   const request = keepsHistory === undefined ? given : { ...given, skipCompaction: keepsHistory };
   const isFailover = request.acceptLoss && status.complete !== true;
   return {
     ...status,
     restarts: findRestarts({ clients, request, isFailover, isDone, mirror }),
-    grace_warnings: findGraceWarnings(clients, request),
+    grace_warnings: findGraceWarnings(clients, request, mirror?.lockKey),
   };
 }

@@ -1,16 +1,18 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { ClientSurvey } from '../../clusters/clients/survey.ts';
 import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
-import { listNames } from './restarts.ts';
+import { listNames, lockNames } from './restarts.ts';
 
-/** Says where --lease-grace does not fit the leases of the last survey; undefined if it fits. Pure. */
+/** Says where --lease-grace does not fit the known leases; undefined if it fits. Pure. */
 export function findGraceWarnings(
-  { registrations, locks, leaders, isPartial }: ClientSurvey,
+  survey: ClientSurvey,
   { leaseGrace, leaseGracePrefixes = [] }: GraceOptions,
+  lockKey?: string,
 ): readonly string[] | undefined {
   if (leaseGrace === 0) return undefined;
+  const { registrations, leaders, isPartial } = survey;
   const graced = leaseGracePrefixes.map(utf8ToByteString);
-  const exclusive = [...locks, ...leaders].map(({ prefix }) => prefix);
+  const exclusive = [...lockNames(survey, lockKey), ...leaders.map(({ prefix }) => prefix)];
   const delayed = exclusive.filter(
     folder => graced.length === 0 || graced.some(prefix => folder.startsWith(prefix)),
   );

@@ -146,12 +146,16 @@ function tokens({ request, isDone, mirror }: RestartFacts): Restart | undefined 
   };
 }
 
+/** @param lockKey one that a promotion has found, which may be newer than the survey */
+export function lockNames({ locks }: ClientSurvey, lockKey: string | undefined): string[] {
+  const names = locks.map(({ prefix }) => prefix);
+  const isNew = lockKey !== undefined && !names.some(prefix => lockKey.startsWith(prefix));
+  return isNew ? [...names, lockKey] : names;
+}
+
 function locks({ clients, mirror }: RestartFacts): Restart | undefined {
   if (mirror === undefined) return undefined;
-  const { lockKey } = mirror;
-  const names: string[] = clients.locks.map(({ prefix }) => prefix);
-  if (lockKey !== undefined && !names.some(prefix => lockKey.startsWith(prefix)))
-    names.push(lockKey);
+  const names = lockNames(clients, mirror.lockKey);
   if (names.length === 0) return undefined;
   return {
     kind: 'locks',

@@ -23,3 +23,10 @@ test.each([
     expect(warnings).toEqual(text && [expect.stringContaining(text)]);
   },
 );
+
+test('a lock that is newer than the survey counts too', () => {
+  const find = (...leaseGracePrefixes: string[]) =>
+    findGraceWarnings(UNEXAMINED, { leaseGrace: 180, leaseGracePrefixes }, '/jobs/l/1f');
+  expect(find()).toEqual([expect.stringContaining('covers locks ("/jobs/l/1f")')]);
+  expect(find('/services/')).toBeUndefined();
+});
