@@ -120,6 +120,7 @@ export class ReplicaMode implements Mode {
         failover_warning: this.#undoReadiness.failoverWarning,
       },
       member_lists: { source, destination: { ...destination, leader: this.#leader.leader } },
+      lease_grace: this.#controller.grace.remaining,
       undo: operations.undoStatus,
       switchover: this.#switchovers.status,
       old_source: this.#oldSource.status,

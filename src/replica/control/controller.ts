@@ -90,8 +90,9 @@ export class Controller implements OperationHost {
     onRehearsal: seconds => this.dispatch({ kind: 'rehearsal-opened', seconds }),
     requireRoom: () => requireRoomForRecords(this.#context.config.dataDir.path),
     beginGrace: (cluster, request) =>
-      this.#grace.begin(required(this.direction, 'the direction').context, cluster, request),
+      this.grace.begin(required(this.direction, 'the direction').context, cluster, request),
   };
+  readonly grace = new GraceKeeper();
   readonly #context: ModeContext;
   readonly #instances: InstanceList;
   readonly #running = new Map<Slot, Running>();
@@ -100,7 +101,6 @@ export class Controller implements OperationHost {
   readonly #failed = new AbortController();
   /** An operation that is being started. A stop waits for it, so that it can be halted. */
   readonly #starts = new SerialQueue();
-  readonly #grace = new GraceKeeper();
   readonly #space = new SpaceWait();
   #lastStopped: Direction | undefined;
   #planning: OperationName | undefined;
@@ -177,7 +177,7 @@ export class Controller implements OperationHost {
       await this.operations.stop();
       await this.records.stop();
       await this.dispatch({ kind: 'stopping' });
-      this.#grace.stop();
+      this.grace.stop();
     }
     failed.throwIfAborted();
   }
@@ -314,7 +314,7 @@ export class Controller implements OperationHost {
       case 'drop-promotion':
         return await this.#dropPromotion();
       case 'erase-promotion':
-        this.#grace.stop();
+        this.grace.stop();
         return await erasePromotion(this.store.current.config.dataDir);
       case 'record-rehearsal':
         return await this.rehearsals.recordRehearsal(command.seconds);
@@ -330,7 +330,7 @@ export class Controller implements OperationHost {
         return this.operations.runFailback();
       case 'run-undo':
         // A replica would forward the keepalives to its source.
-        this.#grace.stop();
+        this.grace.stop();
         return this.operations.runUndo();
       case 'release-promotion':
         return this.#releasePromotion();
@@ -409,7 +409,7 @@ export class Controller implements OperationHost {
     }
     if (signal.aborted || direction.purpose === 'idle' || direction.role !== 'promoted') return;
     direction.promoter.refuseWaiting(alreadyPromoted);
-    await this.#grace.resume(direction.context);
+    await this.grace.resume(direction.context);
     logger.warn(
       'the standby has already been promoted, so there is nothing to replicate; idling until stopped',
     );

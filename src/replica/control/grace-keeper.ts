@@ -15,6 +15,10 @@ import {
 export class GraceKeeper {
   #leases: PromotedLeases | undefined;
 
+  get remaining(): PromotedLeases['remaining'] {
+    return this.#leases?.remaining;
+  }
+
   /** Call this before a member can be elected. A resumed promotion gets the stored options. */
   async begin(
     context: Context,

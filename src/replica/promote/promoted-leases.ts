@@ -4,6 +4,7 @@ import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import { LeaseWatch } from '../../clusters/inherited-leases/lease-watch.ts';
+import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
 import type { Context } from '../../config/context.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
@@ -43,6 +44,10 @@ export class PromotedLeases implements Disposable {
       .finally(() => {
         this.#isDone = true;
       });
+  }
+
+  get remaining(): LeaseReport['lease_grace'] {
+    return this.#watch?.report.lease_grace;
   }
 
   /** Only a grace delays the last step, so that `promote` otherwise exits once clients can switch. */

@@ -172,6 +172,8 @@ export interface Status extends SourceSections {
   readonly restarts?: readonly Restart[] | undefined;
   /** Where --lease-grace does not fit the known leases. */
   readonly grace_warnings?: readonly string[] | undefined;
+  /** Replica mode: the grace that this instance keeps up, even if another one has promoted. */
+  readonly lease_grace?: PromotionStatus['lease_grace'];
   readonly tokens?: TokenStatus | undefined;
   /** The value of --mode; undefined = the process runs an older release. */
   readonly mode?: ModeName;

@@ -240,6 +240,11 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     expect(status.last_errors[0]?.resolved).toBe(is);
   });
 
+  test("a grace is shown without this instance's own promotion", () => {
+    const status = statusIn('healthy', () => ({ lease_grace: { leases: 2, seconds_left: 18 } }));
+    expect(formatStatus(status)).toMatch(/^grace +keeping 2 leases alive for another 18 s/m);
+  });
+
   test('the lag is unknown, not zero, while the source is down', () => {
     expect(recorded(mode, 'source-down').history.points.at(-1)?.lag_unknown).toBe(true);
     expect(formatStatus(statusIn('source-down'), {}, true)).toMatch(/^lag +unknown$/m);

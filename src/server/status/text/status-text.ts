@@ -84,7 +84,7 @@ function mainRows(status: Status): readonly Row[] {
     ['bootstrap', bootstrap && describeProgress(bootstrap)],
     ['snapshot', sending?.snapshot && `to ${sending.id}: ${describeSnapshot(sending.snapshot)}`],
     ['promotion', isCurrent && !isRehearsed ? describePromotion(promotion) : undefined],
-    ...leaseRows(promotion ?? {}),
+    ...leaseRows({ lease_grace: status.lease_grace, ...promotion }),
     ...(status.grace_warnings ?? []).map((text): Row => ['warning', text]),
     ['rehearsal', status.rehearsal && describeRehearsal(status.rehearsal)],
     ['record', status.primary_record && describePrimary(status.primary_record)],
