@@ -2,12 +2,23 @@ import { dirname, join, parse } from 'node:path';
 import { shellQuote } from '../base/util/shell-quote.ts';
 import { ETCDCTL_VARIABLES, type Side } from '../config/load.ts';
 import { type Config, environmentName } from '../config/options.ts';
-import type { Facts } from './facts.ts';
+import type { Choice, Facts } from './facts.ts';
 import { SIDES } from './request.ts';
 
 /* The commands that start a gateway for a new pair, with a login that reads no application data. Pure. */
 
 const USER = 'etcd-syncer-gateway';
+
+/** For a mirror. The source counts too, since a failback makes it the standby. */
+export function chooseGatewayLogin({ config, source, dest }: Facts): Choice[] {
+  const isCopied = source.hasAuth && config.auth === 'replicate' && config.prefix.length === 0;
+  if (!(isCopied && source.contents && dest.contents)) return [];
+  if (![source.contents, dest.contents].some(({ version }) => version.startsWith('3.4.')))
+    return [];
+  const reason =
+    'Passwords cannot be copied to etcd 3.4, so each cluster has its own login for gateways.';
+  return [{ reason, settings: { destKeepUsers: [...new Set([...config.destKeepUsers, USER])] } }];
+}
 
 /** @param config as it was written to `out` */
 export function gatewaySteps(config: Config, facts: Facts, out: string): string[] {
@@ -39,6 +50,7 @@ function loginSides(config: Config, facts: Facts): Record<'created' | 'used', re
     side => facts[side].hasAuth && facts[side].contents && (side === 'source' || !copiesUsers),
   );
   const isCopied = created.length > 0 && copiesUsers && config.prefix.length === 0;
+  if (isCopied && config.destKeepUsers.includes(USER)) return { created: SIDES, used: SIDES };
   return { created, used: isCopied ? SIDES : created };
 }
 

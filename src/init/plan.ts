@@ -11,6 +11,7 @@ import { choosePromotion, mirrorCosts } from './applications.ts';
 import { usualPeerHost } from '../replica/membership/locate-standby.ts';
 import { chooseEndpoints, isLoopback, isSecure } from './endpoints.ts';
 import type { Choice, Cluster, Facts } from './facts.ts';
+import { chooseGatewayLogin } from './gateway-steps.ts';
 import { missingPki, missingUser, type Settings, SIDE_NAMES, SIDES } from './request.ts';
 
 /* Decides the configuration from facts about both clusters and this host. It does no I/O. */
@@ -49,7 +50,7 @@ export function plan(facts: Facts): Plan {
     ...promotion,
     ...(isReplica
       ? chooseStandbyPeers(facts)
-      : [...chooseDestinationLogin(facts), ...chooseLimits(facts)]),
+      : [...chooseDestinationLogin(facts), ...chooseGatewayLogin(facts), ...chooseLimits(facts)]),
     ...(hasLearner ? chooseLearner(facts, isReplica) : []),
     chooseHistory(hasLearner),
     chooseChecks(facts, isReplica),
@@ -65,7 +66,7 @@ export function plan(facts: Facts): Plan {
 }
 
 /** The choices start from what was given for these, and take precedence. */
-const COMPLETED = /^(source|mode)$|Endpoints$/;
+const COMPLETED = /^(source|mode|destKeepUsers)$|Endpoints$/;
 
 /** Moves each given setting out of the choice that it overrides, whose reason is no longer true. */
 function withGiven(choices: readonly Choice[], given: Settings): Choice[] {

@@ -34,10 +34,10 @@ const PKI = ['--source-pki=primary', '--dest-pki=standby'];
 type Extra = Partial<ClusterOptions>;
 
 /** Two clusters, and a folder in which an operator runs the commands. */
-async function setUp({ hasPki = false, destination = {} as Extra } = {}) {
+async function setUp({ hasPki = false, destination = {} as Extra, release = programs } = {}) {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-init-'));
   const optionsOf = async (name: string): Promise<ClusterOptions> => ({
-    programs,
+    programs: release,
     ...(hasPki && (await createKubeadmFolder(join(dir, name)))),
   });
   const [source, dest] = await EtcdCluster.startBoth(await optionsOf('primary'), {
@@ -338,3 +338,25 @@ longTest('a registry gets replica mode, unless the destination has something to 
   expect(site.written()).toMatchObject({ 'lease-grace': '180s', 'skip-compaction': true });
   await site.expectReplication(result);
 });
+
+for (const release of (await releasesForLongSuites()).filter(({ version }) => version < '3.5'))
+  longTest("the gateway's login works at a 3.4 mirror, also after an undo", async () => {
+    const site = await setUp({ release });
+    await site.source.etcdctl(['user', 'add', 'alice:secret']);
+    await enableAuth(site.source);
+    const { output } = await site.init('--mode=mirror', `--source-user=root:${PASSWORD}`);
+    const login = output.match(/^ {2}(\(| etcdctl).*/gm) ?? [];
+    const env = { PATH: `${dirname(release.etcdctl)}:${process.env.PATH}` };
+    await runCommand('sh', ['-ec', login.join('\n')], { env });
+    const password = readFileSync(join(site.dir, 'etcd-syncer.gateway-password'), 'utf8').trim();
+    const config = '--config=etcd-syncer.yaml';
+    await using _ = site.start(['run', config]);
+    const read = (...flags: string[]) =>
+      site.dest.etcdctl(['get', '--prefix', '__etcd_syncer__/', ...flags]).catch(String);
+    await expect.poll(read, { timeout: 40_000 }).toContain('user name is empty');
+    const command = async (...args: string[]) => (await site.exec([...args, config])).output;
+    expect(await command('auth', 'held')).toContain('etcdctl user passwd');
+    expect(await command('promote', '--rehearsal', '--yes')).toContain('alice was not copied');
+    expect(await command('promote', '--undo', '--yes')).toContain('set at the standby ("alice")');
+    expect(await read(`--user=etcd-syncer-gateway:${password}`)).toMatch(/^__etcd_syncer__/);
+  });

@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { ERROR_CODES } from '../../base/errors/error-codes.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { HELD_AUTH_PATHS } from '../../mirror/ha/held-auth-routes.ts';
@@ -8,6 +9,7 @@ import { openSocket, type RunningSyncer } from '../../server/admin-client.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { ActiveInstance } from '../service/active-instance.ts';
 import { stderrLogger } from '../terminal/command-io.ts';
+import { runnable } from '../terminal/runnable.ts';
 
 const EXAMPLES = `
 Examples:
@@ -39,6 +41,8 @@ export function authCommand(parent: Command): void {
       // Scripts count the lines of standard output.
       if (items.length === 0) process.stderr.write('No changes are held.\n');
       for (const item of items) process.stdout.write(`${describe(item)}\n`);
+      for (const code of new Set(items.map(item => item.code)))
+        process.stderr.write(runnable(`${code}: ${ERROR_CODES[code].action}\n`));
     });
   addOptions(auth.command('settle'), 'auth')
     .description('mark a held change as resolved after making it manually at the destination')

@@ -231,7 +231,13 @@ function changedKeyWarnings(
 
 /** `held` lists the changes to users and roles that were not applied to the destination. */
 function unappliedAuthWarnings({ held }: PromotionFacts): PromotionIssue[] {
-  return held.map(({ code, what }) => ({ code, text: what }));
+  return held.map(({ code, what }) => ({
+    code,
+    text:
+      code === 'AUTH_HELD'
+        ? what
+        : `${what} was not copied: its clients cannot log in, and a gateway with that login may stay on the old primary. See \`etcd-syncer auth held\``,
+  }));
 }
 
 /**

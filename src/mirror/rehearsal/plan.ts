@@ -1,4 +1,5 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { pause } from '../../base/util/pause.ts';
 import { filterHash } from '../../checkpoint/checkpoint.ts';
 import { isRehearsing } from '../../checkpoint/opening.ts';
@@ -20,6 +21,7 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { type SaveOutcome, saveWarnings } from '../../old-source/save-rehearsal.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
+import { listNames } from '../../server/restarts/restarts.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { Source } from '../source/source.ts';
 import { describeReturningTokens } from '../tokens/issuers.ts';
@@ -101,6 +103,7 @@ export async function planUndo(
     ...(isRehearsal || blockers.length > 0 ? [] : await warnOfLostLeases(context, client)),
     !isRehearsal && hasRevisions(config.source) && RESTART_WATCHERS,
     ...(isRoot ? await cleanup.describe() : []),
+    isRoot && (await describeLostPasswords(standby)),
     isRoot &&
       config.source !== 'zookeeper' &&
       (await describeReturningTokens(context, client, signal)),
@@ -137,6 +140,22 @@ function waysOut(standby: PromotedStandby, error: unknown): string {
   if (code !== 'SOURCE_HISTORY_DIVERGED' && code !== 'SOURCE_CLUSTER_MISMATCH') return '';
   const join = standby.context.config.source === 'raft' ? ' --join' : '';
   return `. To keep the data from before that, ${failOver}. To keep the source's present data instead, stop every instance, delete the standby's key ${JSON.stringify(keyOf(standby))}, run \`etcd-syncer reset\` for each instance, and then \`etcd-syncer run${join} --on-nonempty=prune\``;
+}
+
+/** The comparison after an undo sets passwords again, since a client may have changed them. */
+async function describeLostPasswords({
+  context,
+  client,
+}: PromotedStandby): Promise<string | false> {
+  const { auth, source, destKeepUsers } = context.config;
+  if (auth !== 'replicate' || source === 'zookeeper') return false;
+  if (!(await client.status()).version?.startsWith('3.4.')) return false;
+  const kept = destKeepUsers.concat(client.user ?? []).map(utf8ToByteString);
+  const users = [...(await client.userNames())].filter(name => !kept.includes(name));
+  return (
+    users.length > 0 &&
+    `passwords cannot be copied to etcd 3.4, and the undo can reset those set at the standby (${listNames(users)}): set them again afterwards, or list the users in --dest-keep-users`
+  );
 }
 
 async function describeWriters(standby: PromotedStandby): Promise<string | false> {

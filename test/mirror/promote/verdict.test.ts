@@ -270,6 +270,11 @@ describe('the verdict', () => {
     expect(revisionTarget(dead, { ...request, bumpMargin: 1_000_000 })).toBe(1_000_050);
   });
 
+  test('says what a password that was not copied costs', () => {
+    const held = [{ code: 'AUTH_PASSWORD_UNKNOWN' as const, what: 'password of user gw' }];
+    expect(warningsOf({ held })).toMatch(/user gw .* may stay on the old primary/);
+  });
+
   test('lists held auth changes with their codes', () => {
     const held = [{ code: 'AUTH_HELD' as const, what: 'auth enable: no user' }];
     expect(warningsOf({ held })).toBe('AUTH_HELD auth enable: no user');
