@@ -151,8 +151,8 @@ function clusterLines(plan: FailbackCheck | MirrorFailbackPlan): readonly string
     ? 'none is known, because the old source was restored or rebuilt. All its changes will be saved.'
     : 'unknown';
   return [
-    `Old source: cluster ${old.cluster_id} (${old.client_urls.join(', ')}), at revision ${revision ?? 'unknown'}`,
-    `Promoted:   cluster ${promoted.cluster_id} (${promoted.client_urls.join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
+    `Old source: cluster ${old.cluster_id} (${[...new Set(old.client_urls)].join(', ')}), at revision ${revision ?? 'unknown'}`,
+    `Promoted:   cluster ${promoted.cluster_id} (${[...new Set(promoted.client_urls)].join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
     `Last common revision: ${common_revision ?? unknown}`,
     ...(revision !== undefined && revision < (common_revision ?? 0)
       ? [

@@ -32,7 +32,7 @@ export function planText({
   forwards_writes = true,
 }: SwitchoverCheck): string {
   const describe = ({ cluster_id, members, client_urls }: typeof source): string =>
-    `cluster ${cluster_id}: ${members.join(', ')} (${client_urls.join(', ')})`;
+    `cluster ${cluster_id}: ${members.join(', ')} (${[...new Set(client_urls)].join(', ')})`;
   const steps = [
     `  1. Add ${source.virtual_peer_urls.length} virtual members to the source, at ${source.virtual_peer_urls.join(', ')}.`,
     '     From here on, the source needs etcd-syncer: if the link between them fails, writes stop until it returns.',
