@@ -1,6 +1,7 @@
 // @module-tag ci
 
 import { describe, expect, test } from 'vitest';
+import { hasLostSource } from '../../src/server/status/figures.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { GrpcProxy } from '../kit/grpc-proxy.ts';
@@ -219,4 +220,17 @@ longTest("a mirror's repeated promotion, and its undo, name the restarts", async
   expect(report).toContain('restart: holders and waiters');
   expect(report).not.toContain('never sent are lost');
   expect(await command([...UNDO, '--dry-run'])).toContain('silently misses changes');
+});
+
+longTest("a replica recognizes Kubernetes' data while no login is possible", async () => {
+  await using pair = await startPair(['--mode=replica', '--source-user=root:secret']);
+  const { source, syncer, command } = pair;
+  await run(source, 'put /registry/namespaces/default 1', 'user add root:secret', 'auth enable');
+  syncer.start([SKIP]);
+  await syncer.until(({ failover }) => JSON.stringify(failover).includes(`${SKIP}=false`));
+  await source.members[0]?.stop('SIGKILL');
+  await syncer.until(hasLostSource);
+  expect(await command(FAILOVER, 3)).toContain(`--accept-loss ${SKIP}=false`);
+  await syncer.kill();
+  expect(await command([...FAILOVER, '--standby-only', SKIP], 3)).toContain(`${SKIP}=false`);
 });

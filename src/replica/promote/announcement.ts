@@ -8,6 +8,7 @@ import { readPromotionFacts, storePromotionFacts } from '../records/promotion-fa
 import type { ReplicaSession } from '../session/session.ts';
 import {
   detectKubernetes,
+  detectKubernetesOffline,
   encodePrimaryTxn,
   nextStandbyEpoch,
   warnIfClosed,
@@ -54,10 +55,12 @@ export class Announcement {
     if (this.#mayMislead) await this.hasKubernetesData(signal);
   }
 
-  /** If no member can be searched, the last result still counts. */
   async hasKubernetesData(signal: AbortSignal): Promise<boolean> {
-    const found = await detectKubernetes(this.#context, this.#session.clientPorts, signal);
-    this.#isKubernetes = found ?? this.#isKubernetes;
+    const { isDisconnected, link, clientPorts } = this.#session;
+    const hasSource = !isDisconnected && link.hasLeaderContact;
+    const detect = hasSource ? detectKubernetes : detectKubernetesOffline;
+    const found = await detect(this.#context, clientPorts, signal);
+    this.#isKubernetes ||= found ?? this.#isKubernetes;
     return this.#isKubernetes === true;
   }
 

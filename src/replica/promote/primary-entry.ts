@@ -15,6 +15,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { FAILURE, writePutOp, writeVersionCompare } from '../../etcd/wire/txn-encode.ts';
+import { clientsFile } from '../../server/restarts/client-watch.ts';
 import { readAtAnyMember } from '../peer/any-member.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 
@@ -50,8 +51,9 @@ export function encodePrimaryTxn(
 }
 
 /**
- * Waits for as long as a member is searching. Returns undefined if none can be read, which leaves the
- * decision to `KUBERNETES_KEYS`. Needs no leader, and rejects only if the signal is aborted.
+ * Waits for as long as a member is searching. If none can be read, the service's last survey decides.
+ * Returns undefined without one, which leaves the decision to `KUBERNETES_KEYS`. Rejects only if the
+ * signal is aborted.
  */
 export async function detectKubernetes(
   context: Context,
@@ -68,8 +70,28 @@ export async function detectKubernetes(
   } catch (error) {
     signal.throwIfAborted();
     context.logger.warn({ reason: errorText(error) }, "could not search for Kubernetes' keys");
-    return undefined;
+    return await recallKubernetes(context);
   }
+}
+
+/**
+ * Like `detectKubernetes`, for members that have lost their leader or its source. They would let a
+ * login time out, so none is attempted.
+ */
+export async function detectKubernetesOffline(
+  context: Context,
+  options: ClientPortsOptions,
+  signal: AbortSignal,
+): Promise<boolean | undefined> {
+  const { sourceUser, destUser } = context.config;
+  if ((sourceUser ?? destUser) === undefined)
+    return await detectKubernetes(context, options, signal);
+  return await recallKubernetes(context);
+}
+
+async function recallKubernetes(context: Context): Promise<boolean | undefined> {
+  const clients = (await clientsFile(context).load())?.clients;
+  return clients?.isKubernetes || (clients?.isPartial === false ? false : undefined);
 }
 
 /** Returns an epoch above that of the standby's record, if it can be read. Needs no leader, and never rejects. */

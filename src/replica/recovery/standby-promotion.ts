@@ -27,7 +27,7 @@ import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
-import { detectKubernetes, warnIfClosed } from '../promote/primary-entry.ts';
+import { detectKubernetesOffline, warnIfClosed } from '../promote/primary-entry.ts';
 import { PromotedLeases } from '../promote/promoted-leases.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { RehearsalKey } from '../records/promotion-key.ts';
@@ -205,7 +205,7 @@ export class ReplicaStandbyPromotion {
     this.#compaction ??= checkStandbyCompaction(this.#context, clientPorts, signal);
     await this.#requireUnserved(survey, mark, signal);
     if (this.#request.skipCompaction) {
-      this.#isKubernetes = await detectKubernetes(this.#context, clientPorts, signal);
+      this.#isKubernetes = await detectKubernetesOffline(this.#context, clientPorts, signal);
       if (this.#isKubernetes) throw kubernetesRefusal(this.#request, true);
       this.#warnings.add(MAY_KEEP_LOST_WRITES);
     }
