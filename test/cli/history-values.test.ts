@@ -42,7 +42,7 @@ async function raw(items: Iterable<ListItem>, choice: RawChoice = 'value', isTTY
     stdout: { isTTY, write },
     stderr: { write: (line: string) => (stderr += line) },
   };
-  const error = await printRawValue(listed(), choice, { erase: () => undefined }, output).catch(
+  const error = await printRawValue(listed(), choice, output).catch(
     ({ message }: Error) => message,
   );
   return { stdout: Buffer.concat(chunks), stderr, error };

@@ -16,13 +16,10 @@ export async function downloadCluster(
   using client = await sourceCluster(context).connect({ clusterId });
   const sizes = await DatabaseSizes.open(context);
   const policy = transferPolicyOf(context);
-  const progress = workspace.begin('saving', 0);
-  const onProgress = (done: number, total: number): void =>
-    void Object.assign(progress, { done, total });
   try {
     // After a linearizable read, this member has every acknowledged write.
     await client.range({ key: Uint8Array.of(0), count_only: true });
-    return await saveSnapshot({ client, sizes, dir, policy, onProgress, signal });
+    return await saveSnapshot({ client, sizes, dir, policy, signal });
   } catch (cause) {
     const { code, message } = toSyncerError(cause);
     if (code !== 'SOURCE_PERMISSION') throw cause;

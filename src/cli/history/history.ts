@@ -41,19 +41,17 @@ async function printHistory(
   selection: Selection,
   input: HistoryInput,
 ): Promise<void> {
-  const { timelines, workspace, bar } = input;
+  const { timelines, workspace } = input;
   const items = listHistory(timelines, selection, workspace);
-  if (flags.raw) return await printRawValue(items, flags.raw, bar);
+  if (flags.raw) return await printRawValue(items, flags.raw);
   const linesOf = flags.json ? jsonLines : textLines;
   let entries = 0;
   let end: Extract<ListItem, { kind: 'end' }> | undefined;
   for await (const item of items) {
     if (item.kind === 'entry') entries += 1;
     if (item.kind === 'end') end = item;
-    if (process.stdout.isTTY) bar.erase();
     await printLines(linesOf(item, flags));
   }
-  bar.erase();
   for (const warning of describeUnsearched(timelines, selection))
     process.stderr.write(`warning: ${warning}\n`);
   warnOfLaterWrites(input, end, flags.until);

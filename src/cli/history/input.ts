@@ -33,7 +33,6 @@ import {
 } from '../../pair/live-cluster.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
-import { ProgressBar } from '../terminal/progress-bar.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf, type InputFlags } from './flags.ts';
@@ -56,8 +55,6 @@ export interface HistoryInput {
   /** An estimate from above, which includes the timelines that --timeline leaves out. */
   readonly highestRevision: number;
   readonly workspace: Workspace;
-  /** Erase it before printing. */
-  readonly bar: ProgressBar;
 }
 
 type Work<T> = (input: HistoryInput) => Promise<T>;
@@ -70,7 +67,7 @@ interface Needs {
   readonly workDir?: string;
 }
 
-interface Session extends Pick<HistoryInput, 'context' | 'workspace' | 'bar'> {
+interface Session extends Pick<HistoryInput, 'context' | 'workspace'> {
   readonly needs: Needs;
   /** Where the cluster's snapshots are kept. It is the same for all commands. */
   readonly copiesDir: string;
@@ -98,15 +95,10 @@ export async function withHistory<T>(
       historyRoot: flags.fromWal === undefined ? config.dataDir.timelines : undefined,
       signal: interruptSignal('the command was interrupted'),
     });
-    using bar = new ProgressBar(process.stderr, () => {
-      const { progress } = workspace;
-      const seconds = (performance.now() - (progress?.startedMs ?? 0)) / 1_000;
-      return progress && { ...progress, index: 0, writes: 0, seconds };
-    });
-    const session = { context, workspace, bar, needs, copiesDir };
+    const session = { context, workspace, needs, copiesDir };
     const run = (all: readonly Timeline[], live: LiveCluster | undefined): Promise<T> =>
       work({ ...session, cluster: live, ...selectTimelines(all, live, flags) });
-    return await runWithFallback(flags, session, cluster, run).finally(() => bar.erase());
+    return await runWithFallback(flags, session, cluster, run);
   } catch (cause) {
     if (cause instanceof SyncerError || systemCode(cause) === undefined) throw cause;
     throw new SyncerError('DATA_DIR', errorText(cause), {}, { cause });
@@ -119,7 +111,7 @@ async function runWithFallback<T>(
   known: LiveCluster | undefined,
   run: (timelines: readonly Timeline[], cluster: LiveCluster | undefined) => Promise<T>,
 ): Promise<T> {
-  const { context, bar } = session;
+  const { context } = session;
   const { config } = context;
   if (flags.fromCluster && known) return await run(await clusterTimelines(known, session), known);
   let timelines: Timeline[] = [];
@@ -137,7 +129,6 @@ async function runWithFallback<T>(
       const newest = timelines.at(-1);
       if (newest && config.mode !== 'replica' && !isOriginOf(cluster, newest))
         throw new Error(`${describeCluster(cluster)} has other revisions; see --from-cluster`);
-      bar.erase();
       note(`${message}\nReading the cluster's own revisions instead.`);
       return await run(await clusterTimelines(cluster, session), cluster);
     } catch (cause) {
@@ -173,14 +164,13 @@ async function continueSnapshot(
 /** Returns the cluster's present revisions, after those of its earlier snapshots. */
 async function clusterTimelines(
   cluster: LiveCluster,
-  { workspace, bar, copiesDir }: Session,
+  { workspace, copiesDir }: Session,
   given?: ClusterCopy,
 ): Promise<Timeline[]> {
   const { clusterId } = cluster;
   using download = await Workspace.create({ parent: copiesDir, historyRoot: undefined });
   const file = await downloadCluster(cluster, download.dir, workspace);
   const { newest, earlier } = await keepCopy(file, clusterId, copiesDir);
-  bar.erase();
   const copies: ClusterCopy[] = [];
   for (const copy of given && given.from < newest.from ? [...earlier, given] : earlier) {
     const { conflict, isConfirmed } = await compareSnapshots(copy.path, newest.path);

@@ -33,15 +33,10 @@ export function rawOption(): Option {
     .conflicts(['json', 'values']);
 }
 
-/**
- * Writes the value of the only write among the items. Standard output stays empty after an error.
- *
- * @param bar is erased before anything is printed
- */
+/** Writes the value of the only write among the items. Standard output stays empty after an error. */
 export async function printRawValue(
   items: AsyncIterable<ListItem>,
   choice: RawChoice,
-  bar: { erase(): void },
   { stdout, stderr }: RawOutput = process,
 ): Promise<void> {
   const latest: Candidate[] = [];
@@ -57,7 +52,6 @@ export async function printRawValue(
       if (latest.length > CANDIDATES_SHOWN) latest.shift();
     }
   }
-  bar.erase();
   for (const line of warnings) stderr.write(`${line}\n`);
 
   const [only] = latest;

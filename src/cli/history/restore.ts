@@ -70,11 +70,10 @@ async function restoreAndPrint(
   input: HistoryInput,
 ): Promise<void> {
   const { out, initialCluster } = flags;
-  const { timelines, highestRevision, workspace, bar } = input;
+  const { timelines, highestRevision, workspace } = input;
   const isLatest = !Number.isFinite(target.at);
   if (isLatest && flags.timeline === undefined) requireOpenEnd(timelines);
   const restored = await restore(timelines, { target, out, workspace });
-  bar.erase();
   if (isLatest) warnOfLaterWrites(input, restored);
 
   // Clients have seen later revisions. These flags skip them, and make every watcher list again.

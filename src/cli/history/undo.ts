@@ -70,7 +70,7 @@ function requireBounds(command: Command): void {
 }
 
 async function runUndo(flags: UndoFlags, given: Selection, input: HistoryInput): Promise<void> {
-  const { context, timelines, workspace, bar } = input;
+  const { context, timelines, workspace } = input;
   const { allowCluster, namespace, apply = false, json } = flags;
   const cluster = required(input.cluster, 'a cluster');
   const { config } = context;
@@ -112,14 +112,9 @@ async function runUndo(flags: UndoFlags, given: Selection, input: HistoryInput):
     overrides: flags,
     isApplied: apply,
   };
-  const print = async (lines: Iterable<string>): Promise<void> => {
-    workspace.progress = undefined;
-    bar.erase();
-    await printLines(lines);
-  };
-  if (!json) await print(planLines(report));
+  if (!json) await printLines(planLines(report));
   const overtaken = apply ? await undo.apply(actions) : [];
-  await print(json ? [undoJson(report)] : resultLines(report, overtaken));
+  await printLines(json ? [undoJson(report)] : resultLines(report, overtaken));
   if (apply) requireNoRefusal(actions);
 }
 

@@ -4,6 +4,7 @@ import { applyInTurns } from '../../apply/apply-in-turns.ts';
 import { restrictToReading } from '../../apply/semantics.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Applied, Change, KeyRecord } from '../../base/model/changes.ts';
+import { startTask } from '../../base/tasks.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
 import { loadState } from '../../storage/snapshot/load-state.ts';
 import { MAX_REPLAY_BYTES, State } from '../../storage/state/state.ts';
@@ -87,7 +88,7 @@ export class Replay implements AsyncDisposable {
     const { state, input } = this;
     yield* this.#pastRevisions();
     const remaining = Math.min(lastIndex, input.lastIndex) - state.resolved.index;
-    const progress = this.#workspace.begin('replaying', Math.max(0, remaining));
+    using task = startTask('replaying the log', 'entries', Math.max(0, remaining));
     if (state.resolved.index >= lastIndex) return;
     let profile = profileAt(input.facts, state.resolved.index + 1, state.membership);
     for await (const entries of input.entries) {
@@ -108,7 +109,7 @@ export class Replay implements AsyncDisposable {
         this.#held.changes += Math.max(1, replayed.changes.length);
         this.#held.bytes += entry.data.length;
       }
-      progress.done += entries.length;
+      task.advance(entries.length);
       if (this.#isCommitDue) await this.#commit();
     }
   }
@@ -123,7 +124,7 @@ export class Replay implements AsyncDisposable {
     const { state, input } = this;
     const from = state.revision;
     if (input.snapshot === undefined || input.snapshot.meta.revision <= from) return;
-    const progress = this.#workspace.begin('replaying', input.snapshot.meta.revision - from);
+    using task = startTask('replaying the past', 'revisions', input.snapshot.meta.revision - from);
     for await (const revisions of revisionsAfter(input.snapshot, from)) {
       this.#workspace.signal.throwIfAborted();
       for (const past of revisions) {
@@ -132,7 +133,7 @@ export class Replay implements AsyncDisposable {
         state.advance(state.resolved, changes);
         this.#held.changes += changes.length;
       }
-      progress.done = state.revision - from;
+      task.report(state.revision - from);
       if (this.#isCommitDue) await this.#commit();
     }
   }
@@ -143,19 +144,16 @@ export class Replay implements AsyncDisposable {
     const workspace = this.#workspace;
     await workspace.requireSpace(snapshot.meta.bytes);
     this.#baseRows = (await snapshot.verify()).rows;
-    const progress = workspace.begin('loading', this.#baseRows);
+    using task = startTask('loading the snapshot', 'rows', this.#baseRows);
     const carried = await readCarried(snapshot);
     const position = { index, term: snapshot.meta.term };
     const store = await this.state.openGeneration(index);
-    const onProgress = (rows: number): void => {
-      progress.done = rows;
-    };
     const { signal } = workspace;
     try {
       await loadState(snapshotAt(snapshot, revision), store, {
         position,
         membership: carried?.membership,
-        onProgress,
+        onProgress: task.report,
         signal,
       });
     } catch (error) {

@@ -19,19 +19,10 @@ export interface WorkspaceOptions {
   readonly signal?: AbortSignal;
 }
 
-export interface WorkProgress {
-  readonly step: 'saving' | 'loading' | 'replaying' | 'checking' | 'writing';
-  /** 0 if unknown. */
-  readonly total: number;
-  readonly startedMs: number;
-  done: number;
-}
-
-/** The temporary folder, progress and cancellation of one command. */
+/** The temporary folder and cancellation of one command. */
 export class Workspace implements Disposable {
   readonly dir: string;
   readonly signal: AbortSignal;
-  progress: WorkProgress | undefined;
   readonly #historyRoot: string | undefined;
   #nextCheckMs = 0;
 
@@ -54,12 +45,6 @@ export class Workspace implements Disposable {
       const text = `could not create a temporary folder: ${errorText(cause)}`;
       throw new SyncerError('HISTORY_WORK_DIR', text, {}, { cause });
     }
-  }
-
-  /** Begins the next step. The caller updates `done` in the result. */
-  begin(step: WorkProgress['step'], total: number): WorkProgress {
-    this.progress = { step, total, done: 0, startedMs: performance.now() };
-    return this.progress;
   }
 
   /**

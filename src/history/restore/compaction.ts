@@ -1,4 +1,5 @@
 import { crc32 } from 'node:zlib';
+import { startTask } from '../../base/tasks.ts';
 import type { Element } from '../../etcd/bbolt/database-writer.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import { readRow } from '../../storage/snapshot/rows.ts';
@@ -37,7 +38,7 @@ export async function* compactedRows(options: CompactionOptions): AsyncGenerator
     for (const row of await findLastRows(options, isInPass)) isKept[row] = 1;
   }
 
-  const progress = workspace.begin('writing', rows);
+  using task = startTask('writing the database', 'rows', rows);
   let batch: Element[] = [];
   let bytes = 0;
   for (const file of files) {
@@ -46,10 +47,10 @@ export async function* compactedRows(options: CompactionOptions): AsyncGenerator
         const [start, keySize, valueSize] = [leaf.keyStart(i), leaf.keySize(i), leaf.valueSize(i)];
         bytes += keySize + valueSize;
         const written = revisionOf(leaf, i);
-        if (isKept[progress.done + i] === 1 || (written > revision && written <= lastRevision))
+        if (isKept[task.done + i] === 1 || (written > revision && written <= lastRevision))
           batch.push({ bytes: leaf.bytes, start, keySize, valueSize });
       }
-      progress.done += leaf.count;
+      task.advance(leaf.count);
       if (bytes < BATCH_BYTES) continue;
       workspace.signal.throwIfAborted();
       yield batch;
@@ -64,7 +65,7 @@ async function findLastRows(
   { files, rows, revision, workspace }: CompactionOptions,
   isInPass: (key: string) => boolean,
 ): Promise<Iterable<number>> {
-  const progress = workspace.begin('checking', rows);
+  using task = startTask('finding the current keys', 'rows', rows);
   const last = new Map<string, number>();
   for (const file of files) {
     for await (const leaf of file.leaves(BucketName.Key)) {
@@ -75,9 +76,9 @@ async function findLastRows(
         const key = keyOf(file, leaf, i);
         if (!isInPass(key)) continue;
         if (isTombstone(leaf.keySize(i)) && written < revision) last.delete(key);
-        else last.set(key, progress.done + i);
+        else last.set(key, task.done + i);
       }
-      progress.done += leaf.count;
+      task.advance(leaf.count);
     }
   }
   return last.values();

@@ -1,6 +1,7 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { startTask } from '../../base/tasks.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { retry } from '../../base/util/retry.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
@@ -66,7 +67,7 @@ export class Undo {
 
   /** Decides what to do with each key. Writes nothing. */
   async check(): Promise<KeyAction[]> {
-    const { plan, overrides, workspace } = this.#options;
+    const { plan, overrides } = this.#options;
     const actions = plan.keys.map(
       (planned): KeyAction => ({
         planned,
@@ -76,7 +77,7 @@ export class Undo {
         refusal: undefined,
       }),
     );
-    const progress = workspace.begin('checking', actions.length);
+    using task = startTask('reading the current values', 'keys', actions.length);
     const checkBatch = async (batch: Batch): Promise<void> => {
       for (const [each, live] of await this.#retry(() => this.#read(batch))) {
         const guarded = decide(each.planned, live, plan, { ...overrides, overwriteChanged: false });
@@ -87,7 +88,7 @@ export class Undo {
     };
     await inParallel([...batchesOf(actions, () => false)], READS_IN_FLIGHT, async batch => {
       await isolatingRefusals(batch, checkBatch);
-      progress.done += batch.length;
+      task.advance(batch.length);
     });
     await this.#checkLeases(actions.filter(({ action }) => isWrite(action)));
     return actions;
@@ -96,19 +97,19 @@ export class Undo {
   /** Makes the writes, and updates and returns the actions that have changed since `check`. */
   async apply(actions: readonly KeyAction[]): Promise<KeyAction[]> {
     const writes = actions.filter(({ action }) => isWrite(action));
-    const progress = this.#options.workspace.begin('writing', writes.length);
+    using task = startTask('undoing the writes', 'keys', writes.length);
     try {
       // Kubernetes' watch cache assumes one object per revision.
       for (const batch of batchesOf(writes, ({ isKubernetes }) => isKubernetes)) {
         await this.#grantLeases(batch);
         await isolatingRefusals(batch, part => this.#writeWithRetries(part));
-        progress.done += batch.length;
+        task.advance(batch.length);
       }
       return writes.filter(({ action }) => !isWrite(action));
     } catch (cause) {
       const { code, message } = toSyncerError(cause);
-      const key = quote(writes[progress.done]?.planned.key ?? '');
-      const text = `${message}\nThe undo stopped at ${key}, after ${formatCount(progress.done)} of ${formatCountOf(writes.length, 'key')}. Repeating the command is safe, and continues there.`;
+      const key = quote(writes[task.done]?.planned.key ?? '');
+      const text = `${message}\nThe undo stopped at ${key}, after ${formatCount(task.done)} of ${formatCountOf(writes.length, 'key')}. Repeating the command is safe, and continues there.`;
       throw new SyncerError(code, text, {}, { cause });
     }
   }

@@ -2,6 +2,7 @@ import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { Alarm, AuthState, LeaseRecord, MembershipState } from '../../base/model/changes.ts';
+import { startTask } from '../../base/tasks.ts';
 import { BlockFile } from '../../etcd/bbolt/block-file.ts';
 import { type Bucket, Database, type Direction } from '../../etcd/bbolt/database.ts';
 import { notBbolt, readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
@@ -170,11 +171,18 @@ export class SnapshotFile implements KeySnapshot {
    * Yields the rows of the `key` bucket in revision order, in batches of several leaf pages.
    * Applying them in ascending order produces the current state. In `descending` order, the first
    * row for each key is the current one.
+   *
+   * @param step lists the pass as a task, for a caller that does not count the rows itself
    */
-  async *rows(direction: Direction = 'ascending'): AsyncGenerator<readonly SnapshotRow[]> {
+  async *rows(
+    direction: Direction = 'ascending',
+    step?: string,
+  ): AsyncGenerator<readonly SnapshotRow[]> {
+    using task = step === undefined ? undefined : startTask(step, 'bytes', this.meta.bytes);
     let batch: SnapshotRow[] = [];
     let bytes = 0;
     for await (const leaf of this.leaves(BucketName.Key, direction)) {
+      task?.advance(leaf.bytes.length);
       for (let i = 0; i < leaf.count; i += 1) {
         const index = direction === 'ascending' ? i : leaf.count - 1 - i;
         const row = decodeRow(this.path, leaf, index);
@@ -245,7 +253,7 @@ export class SnapshotFile implements KeySnapshot {
    * requested.
    */
   async *chunks(): AsyncGenerator<Buffer> {
-    yield* chunksOf(this.path, this.#handle, this.meta.bytes);
+    yield* chunksOf(this.path, this.#handle, this.meta.bytes, 'copying a snapshot');
     await this.#checkUnchanged();
   }
 
@@ -260,7 +268,11 @@ export class SnapshotFile implements KeySnapshot {
   async #visitKeys(seen: PageSet, visit: (leaf: Page) => void): Promise<TreePages> {
     const tree = new TreePages(this.#database.meta);
     const bucket = this.#buckets.get(BucketName.Key) as Bucket;
-    for await (const leaf of this.#database.leaves(bucket, seen, 'ascending', tree)) visit(leaf);
+    using task = startTask('verifying a snapshot', 'bytes', this.meta.bytes);
+    for await (const leaf of this.#database.leaves(bucket, seen, 'ascending', tree)) {
+      visit(leaf);
+      task.advance(leaf.bytes.length);
+    }
     return tree;
   }
 

@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import type { FileHandle } from 'node:fs/promises';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { startTask } from '../../base/tasks.ts';
 import { writeAll } from '../../base/util/files.ts';
 import { readFailed, snapshotDamaged } from '../../etcd/bbolt/errors.ts';
 
@@ -26,7 +27,9 @@ export async function* chunksOf(
   path: string,
   handle: FileHandle,
   bytes: number,
+  step: string,
 ): AsyncGenerator<Buffer> {
+  using task = startTask(step, 'bytes', bytes);
   const buffer = Buffer.allocUnsafe(CHUNK_BYTES);
   for (let at = 0; at < bytes; ) {
     const length = Math.min(CHUNK_BYTES, bytes - at);
@@ -40,6 +43,7 @@ export async function* chunksOf(
       throw snapshotDamaged(path, undefined, `unexpected end of file at byte ${at}`);
     yield buffer.subarray(0, bytesRead);
     at += bytesRead;
+    task.report(at);
   }
 }
 
@@ -76,6 +80,6 @@ export async function appendTrailer(
 
 async function hashOf(path: string, handle: FileHandle, bytes: number): Promise<Buffer> {
   const hash = createHash('sha256');
-  for await (const chunk of chunksOf(path, handle, bytes)) hash.update(chunk);
+  for await (const chunk of chunksOf(path, handle, bytes, 'hashing a snapshot')) hash.update(chunk);
   return hash.digest();
 }
