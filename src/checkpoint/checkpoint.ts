@@ -168,6 +168,7 @@ const KNOWN = z.preprocess(
 
 const SEEDING = z.object({
   undo: z.boolean().optional(),
+  since: lenient(NATURAL),
   index: NATURAL,
   term: NATURAL,
   reached: z.string().transform(text => toByteString(Buffer.from(text, 'base64'))),

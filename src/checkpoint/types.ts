@@ -171,4 +171,6 @@ export interface SeedingMark {
   readonly base: 'state' | 'destination';
   /** True after `promote --undo`, when unknown leases are those of the standby's clients. */
   readonly undo?: boolean | undefined;
+  /** Keys that were not written after this destination revision match the source's at `index`. */
+  readonly since?: number | undefined;
 }

@@ -7,6 +7,8 @@ export interface KeyContent {
   readonly lease: bigint;
   /** The mod_revision, if the key was read from a cluster. It is not compared. */
   readonly revision?: number;
+  /** Set in place of `value` if the result of comparing that is already known. */
+  readonly hasWantedValue?: boolean;
 }
 
 /** Destination keys in ascending order, with their contents. */

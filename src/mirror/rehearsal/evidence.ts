@@ -54,6 +54,7 @@ interface CheckpointKey {
   readonly checkpoint: Checkpoint | undefined;
   /** 0 if the key does not exist. */
   readonly modRevision: number;
+  readonly version: number;
   /** True if the value is no checkpoint, but still the record of a real promotion. */
   readonly isSealed: boolean;
 }
@@ -179,6 +180,7 @@ async function readKey(
     standbyId: toId(header?.cluster_id),
     checkpoint,
     modRevision: toNumber(kvs[0]?.mod_revision),
+    version: toNumber(kvs[0]?.version),
     isSealed: decodeJson(STANDBY_ONLY, value) !== undefined || value.includes(MANUAL_PROMOTION),
   };
 }

@@ -7,6 +7,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
+import { readHistory } from '../../old-source/read-history.ts';
 import { type SaveOptions, saveChanges } from '../../old-source/save.ts';
 import { type SaveOutcome, saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { reverseConfig } from '../failback/reverse-options.ts';
@@ -88,12 +89,18 @@ async function saveOptionsOf(standby: PromotedStandby): Promise<Options> {
   };
 }
 
-export function findLaterWrite(
-  { context, client, checkpoint: { clusterId } }: PromotedStandby,
-  { revision: savedRevision }: { readonly revision: number },
+/** Returns a replicated key that a client has put after the revision, and that still exists. */
+export async function findLaterWrite(
+  standby: PromotedStandby,
+  { revision: after }: { readonly revision: number },
 ): Promise<ByteString | undefined> {
-  return new UnsavedWrites(client, keyFilterOf(context.config), {
-    clusterId,
-    savedRevision,
-  }).find();
+  const { context, client, checkpoint, signal } = standby;
+  const filter = keyFilterOf(context.config);
+  const { revision: upTo } = await readHeader(client, keyOf(standby));
+  let hasPut = false;
+  const isKnown = await readHistory(client, { after, upTo, signal }, changes => {
+    hasPut ||= changes.some(({ key, value }) => value !== undefined && filter.isTarget(key));
+  });
+  if (isKnown && !hasPut) return undefined;
+  return await new UnsavedWrites(client, filter, { ...checkpoint, savedRevision: after }).find();
 }

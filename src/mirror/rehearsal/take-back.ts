@@ -8,10 +8,16 @@ import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-
 import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { refuseForKubernetes } from '../guards/refuse-kubernetes.ts';
-import { fullComparisonMark } from '../writer/validate-checkpoint.ts';
+import { fullComparisonMark, isWholeCopy } from '../writer/validate-checkpoint.ts';
 import { copyToSource, recordOfUndo } from './announce-undo.ts';
 import { Cleanup } from './cleanup.ts';
-import { keyOf, type PromotedStandby, passGuard, readEvidence } from './evidence.ts';
+import {
+  keyOf,
+  type PromotedStandby,
+  passGuard,
+  readEvidence,
+  type StandbyEvidence,
+} from './evidence.ts';
 import { inspectDamage } from './inspect.ts';
 import { localRehearsal } from './local-record.ts';
 import { makeRoom } from './make-room.ts';
@@ -23,14 +29,32 @@ import { encodeRehearsal, type RehearsalRecord, readRehearsal, rehearsalKey } fr
 export const UNDO_WRITER = 'undo';
 const RETRY_MS = 2_000;
 
-/** The checkpoint from which replication continues, once it has compared all keys with its state. */
-export function withoutPromotion(checkpoint: Checkpoint): Checkpoint {
+/**
+ * The checkpoint from which replication continues, once it has compared the keys with its state.
+ *
+ * @param since limits that to the keys written after this revision
+ */
+export function withoutPromotion(checkpoint: Checkpoint, since?: number): Checkpoint {
   const { opening: _, audited: __, ...rest } = checkpoint;
   return {
     ...rest,
     writer: UNDO_WRITER,
-    seeding: { ...fullComparisonMark(checkpoint), undo: true },
+    seeding: { ...fullComparisonMark(checkpoint), undo: true, since },
   };
+}
+
+/**
+ * Returns the revision up to which the audit had verified a rehearsing standby. That proves nothing
+ * if the checkpoint's key does not continue the audited one, as in a cluster rebuilt from a dump.
+ */
+export function verifiedRevision(
+  found: Pick<StandbyEvidence, 'checkpoint' | 'modRevision' | 'version'>,
+): number | undefined {
+  const { audited, opening } = found.checkpoint ?? {};
+  if (opening?.kind !== 'rehearsing' || !audited?.revision || !isWholeCopy(found.checkpoint))
+    return undefined;
+  const continues = found.version > audited.version && found.modRevision > audited.revision;
+  return continues ? audited.revision : undefined;
 }
 
 /**
@@ -91,8 +115,9 @@ export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Prom
     const txn = new Writer(1024);
     writeModCompare(txn, keyOf(standby), found.modRevision);
     if (found.checkpoint === undefined) {
-      // If this process dies after it has removed the marker, this key is the proof.
-      writePutOp(txn, keyOf(standby), encodeCheckpoint(checkpoint), 0n);
+      // If this process dies after it has removed the marker, this key is the proof. The standby may
+      // have been restored, which voids the audit.
+      writePutOp(txn, keyOf(standby), encodeCheckpoint({ ...checkpoint, audited: undefined }), 0n);
       await client.txn(txn.finish());
       continue;
     }
@@ -103,19 +128,20 @@ export async function takeBack(standby: PromotedStandby, cleanup: Cleanup): Prom
       // The test may still be deleting keys.
       confirmedId = found.standbyId.toString(16);
     }
-    if (await replaceRecord(standby, found.checkpoint, txn)) return;
+    const next = withoutPromotion(found.checkpoint, verifiedRevision(found));
+    if (await replaceRecord(standby, next, txn)) return;
   }
 }
 
 /** Completes and sends a transaction that has its compare. Returns false if that fails. */
 async function replaceRecord(
   standby: PromotedStandby,
-  stored: Checkpoint,
+  next: Checkpoint,
   txn: Writer,
 ): Promise<boolean> {
   const { context, client, checkpoint: planned } = standby;
   const key = keyOf(standby);
-  writePutOp(txn, key, encodeCheckpoint(withoutPromotion(stored)), 0n);
+  writePutOp(txn, key, encodeCheckpoint(next), 0n);
   // A later promotion must not finish this one's work on leases.
   const notes = `${key}/unbound/` as ByteString;
   writeDeleteOp(txn, notes, prefixEnd(notes) ?? notes);

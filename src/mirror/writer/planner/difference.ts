@@ -54,5 +54,5 @@ export async function* difference(
 }
 
 function isSame(a: KeyContent, b: KeyContent): boolean {
-  return a.lease === b.lease && Buffer.compare(a.value, b.value) === 0;
+  return a.lease === b.lease && (a.hasWantedValue ?? Buffer.compare(a.value, b.value) === 0);
 }

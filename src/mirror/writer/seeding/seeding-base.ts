@@ -65,6 +65,13 @@ export function chooseBase(
   return { mark: start('destination'), before: undefined, authBefore };
 }
 
+/** Carries over what an undo has recorded. `since` says nothing about another position's keys. */
+export function withUndo(mark: SeedingMark, interrupted: SeedingMark | undefined): SeedingMark {
+  if (!interrupted?.undo) return mark;
+  const since = interrupted.index === mark.index ? interrupted.since : undefined;
+  return { ...mark, undo: true, since };
+}
+
 /** Returns true if a lease that has keys in the state is missing at the destination. */
 function hasLostLease(state: ConfirmedState, existingLeases: ReadonlySet<bigint>): boolean {
   for (const [id] of state.leases()) {

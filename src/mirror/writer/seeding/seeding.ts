@@ -16,11 +16,12 @@ import { type DifferenceChunk, difference } from '../planner/difference.ts';
 import { fitsRequest, type KeyOp, OpBuffer, splitOps } from '../planner/key-op.ts';
 import { renamedAuth } from '../planner/renamed-auth.ts';
 import { statePages } from '../state-pages.ts';
+import { ChangedKeys, type Comparison } from './changed-keys.ts';
 import { PipelinedBatches } from './pipelined-batches.ts';
 import { revisionsAfterState } from './recent-writes.ts';
 import { RowFill, type Rows } from './row-fill.ts';
 import { seedAuth } from './seed-auth.ts';
-import { chooseBase, NO_KEY } from './seeding-base.ts';
+import { chooseBase, NO_KEY, withUndo } from './seeding-base.ts';
 import { UnsavedWrites, unsavedWriteError } from './unsaved-writes.ts';
 
 const GRANTS_AT_ONCE = 1_000;
@@ -154,7 +155,7 @@ export class Seeding {
       checkpointState,
       existingLeases,
     );
-    this.#mark = interrupted?.undo ? { ...mark, undo: true } : mark;
+    this.#mark = withUndo(mark, interrupted);
     this.#destinationState = before;
     this.#authBefore = authBefore && renamedAuth(authBefore, filter);
     const { base, reached } = mark;
@@ -376,13 +377,9 @@ export class Seeding {
   async #writeKeys(): Promise<void> {
     const { filter } = this.#destination;
     const { signal } = this.#options;
-    const { state, onProgress } = this.#target;
-    const { reached } = this.#mark;
-    const existing =
-      this.#destinationState === undefined
-        ? this.#readDestination(reached)
-        : statePages(this.#destinationState, filter, reached);
-    const wanted = this.#unbindChangedLeases(statePages(state, filter, reached));
+    const { onProgress } = this.#target;
+    const { existing, wanted: pages } = await this.#comparison();
+    const wanted = this.#unbindChangedLeases(pages);
     const mayDelete = this.#mayDelete.bind(this);
     for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
       for (const [key, op] of chunk.ops) {
@@ -397,6 +394,23 @@ export class Seeding {
     }
     await this.#flush(this.#mark.reached);
     await this.#batches.drain();
+  }
+
+  async #comparison(): Promise<Comparison> {
+    const { filter } = this.#destination;
+    const { commits, signal } = this.#options;
+    const { state } = this.#target;
+    const { reached: after, since } = this.#mark;
+    // In a service registry, the audit accepts keys that are missing or have another lease.
+    if (since !== undefined && !filter.sharesKeys) {
+      const options = { state, since, after, retry: commits.retry.bind(commits), signal };
+      return await new ChangedKeys({ ...this.#destination, ...options }).comparison();
+    }
+    const known = this.#destinationState;
+    return {
+      existing: known ? statePages(known, filter, after) : this.#readDestination(after),
+      wanted: statePages(state, filter, after),
+    };
   }
 
   /** Yields the destination's keys, and notes which of them this pair wrote just before a crash. */

@@ -1,0 +1,136 @@
+import { errorText } from '../../../base/errors/errors.ts';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
+import type { StateReader } from '../../../base/model/changes.ts';
+import { inParallel } from '../../../base/util/in-parallel.ts';
+import { readHeader } from '../../../etcd/client/header.ts';
+import { toBigInt } from '../../../etcd/client/int64.ts';
+import { countKeys } from '../../../etcd/client/prefix.ts';
+import { targetPages } from '../../../etcd/paging/key-pages.ts';
+import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
+import { readHistory } from '../../../old-source/read-history.ts';
+import type { DestinationParts } from '../parts.ts';
+import { liveLeases, statePages } from '../state-pages.ts';
+
+/** Their values are in memory together. */
+const READS_IN_FLIGHT = 32;
+/** Above this share of all keys, reading pages is cheaper than reading keys one by one. */
+const MAX_READ_SHARE = 1 / 8;
+const MIN_READS = 256;
+const MAX_LISTED_BYTES = 16 * 1024 * 1024;
+
+/** The inputs of `difference`. */
+export type Comparison = Record<'existing' | 'wanted', AsyncIterable<KeyPage>>;
+
+interface ChangedKeysOptions
+  extends Pick<DestinationParts, 'client' | 'filter' | 'checkpointKey' | 'logger'> {
+  readonly state: StateReader;
+  /** See `SeedingMark.since`. */
+  readonly since: number;
+  /** Keys up to this one are already done. */
+  readonly after: ByteString;
+  readonly retry: <T>(what: string, attempt: () => Promise<T>) => Promise<T>;
+  readonly signal: AbortSignal;
+}
+
+/**
+ * Narrows a comparison to the keys that were written at the destination since a revision. They come
+ * from its history or, without that, from the names and revisions of all its keys. If too many have
+ * changed, the remaining values are all read.
+ */
+export class ChangedKeys {
+  readonly #options: ChangedKeysOptions;
+
+  constructor(options: ChangedKeysOptions) {
+    this.#options = options;
+  }
+
+  async comparison(): Promise<Comparison> {
+    const { state, filter, after, logger } = this.#options;
+    const maxReads = Math.max(MIN_READS, MAX_READ_SHARE * (await this.#countAll()));
+    const keys = await this.#listFromHistory(maxReads);
+    if (keys === undefined) {
+      logger.info("finding the changed keys by their revisions, without the destination's history");
+      return { existing: this.#scan(maxReads), wanted: statePages(state, filter, after) };
+    }
+    const liveLease = liveLeases(state);
+    return {
+      existing: pagesOf(keys, key => this.#read(key)),
+      wanted: pagesOf(keys, async key => {
+        const record = state.getKey(filter.unmap(key));
+        return record && { value: record.value, lease: liveLease(record.lease) };
+      }),
+    };
+  }
+
+  async #countAll(): Promise<number> {
+    const { client, filter, retry } = this.#options;
+    const counts = await retry('count the keys', () =>
+      Promise.all(filter.destinationPrefixes.map(prefix => countKeys(client, prefix))),
+    );
+    return counts.reduce((sum, count) => sum + count, 0);
+  }
+
+  /** Returns the keys in order, or undefined if they are unknown or too many. */
+  async #listFromHistory(maxKeys: number): Promise<ByteString[] | undefined> {
+    const { client, filter, checkpointKey, since, after, logger, signal } = this.#options;
+    const keys = new Set<ByteString>();
+    let bytes = 0;
+    try {
+      const { revision: upTo } = await readHeader(client, checkpointKey);
+      const isComplete = await readHistory(client, { after: since, upTo, signal }, changes => {
+        for (const { key } of changes) {
+          if (key <= after || keys.has(key) || !filter.isTarget(key)) continue;
+          keys.add(key);
+          bytes += key.length;
+        }
+        if (keys.size > maxKeys || bytes > MAX_LISTED_BYTES) throw new Error('too many keys');
+      });
+      return isComplete ? [...keys].sort() : undefined;
+    } catch (error) {
+      signal.throwIfAborted();
+      logger.info({ reason: errorText(error) }, "stopped reading the destination's history");
+      return undefined;
+    }
+  }
+
+  /** Yields all keys, but transfers only the values that may differ from the state's. */
+  async *#scan(maxReads: number): AsyncGenerator<KeyPage> {
+    const { state, filter, since } = this.#options;
+    let { after } = this.#options;
+    let reads = 0;
+    for await (const page of targetPages({ ...this.#options, keysOnly: true })) {
+      const written = page.filter(
+        ([key, { revision = 0 }]) => revision > since && state.getKeyHead(filter.unmap(key)),
+      );
+      reads += written.length;
+      if (reads > maxReads) return yield* targetPages({ ...this.#options, after, keysOnly: false });
+      const differing = new Set<ByteString>();
+      await inParallel(written, READS_IN_FLIGHT, async ([key]) => {
+        const [found, wanted] = [await this.#read(key), state.getKey(filter.unmap(key))];
+        if (!(found && wanted) || Buffer.compare(found.value, wanted.value) !== 0)
+          differing.add(key);
+      });
+      yield page.map(([key, found]) => [key, { ...found, hasWantedValue: !differing.has(key) }]);
+      after = page.at(-1)?.[0] ?? after;
+    }
+  }
+
+  async #read(key: ByteString): Promise<KeyContent | undefined> {
+    const { client, retry } = this.#options;
+    const [found] = (await retry('read a key', () => client.range({ key: fromByteString(key) })))
+      .kvs;
+    return found && { value: found.value ?? EMPTY_BYTES, lease: toBigInt(found.lease) };
+  }
+}
+
+/** Yields those of the keys that exist. */
+async function* pagesOf(
+  keys: readonly ByteString[],
+  read: (key: ByteString) => Promise<KeyContent | undefined>,
+): AsyncGenerator<KeyPage> {
+  for (let from = 0; from < keys.length; from += READS_IN_FLIGHT) {
+    const group = keys.slice(from, from + READS_IN_FLIGHT);
+    const contents = await Promise.all(group.map(read));
+    yield group.flatMap((key, i) => (contents[i] ? [[key, contents[i]] as const] : []));
+  }
+}
