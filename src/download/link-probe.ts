@@ -7,6 +7,10 @@ const WINDOW_BYTES = 8 * 1024 * 1024;
 const MIN_WINDOW_BYTES = 128 * 1024;
 /** The time that it takes to start another transfer, and the least that it must save. */
 const RESTART_SECONDS = 1;
+/** Gzip is dropped after this many in a row, which a single pause cannot cause. */
+const SLOW_GZIP_MEASUREMENTS = 3;
+
+export type Choice = 'gzip' | 'plain';
 
 /**
  * Measures an uncompressed snapshot transfer, and decides whether starting again in gzip would end
@@ -14,34 +18,93 @@ const RESTART_SECONDS = 1;
  */
 export class LinkProbe {
   readonly #sample = new GzipSample();
-  #receivedBytes = 0;
-  #bytes = 0;
-  #waitedMs = 0;
+  readonly #meter = new Meter();
+  readonly #isLocal: () => boolean;
+  readonly #gzipRate: number;
   #wasSlow = false;
+
+  /**
+   * @param isLocal true if the member is at this site, where a slow transfer means a busy member
+   * @param gzipRate what an earlier attempt in gzip has reached, in bytes per second
+   */
+  constructor(isLocal = (): boolean => false, gzipRate = Number.POSITIVE_INFINITY) {
+    this.#isLocal = isLocal;
+    this.#gzipRate = gzipRate;
+  }
+
+  /** In bytes per second, as last measured; 0 before that. */
+  get rate(): number {
+    return this.#meter.rate;
+  }
 
   /**
    * Records a chunk. Returns a decision, or undefined while it is still measuring.
    *
    * @param waitedMs time spent waiting for the chunk or for the rate limit, but not for the disk
    */
-  add(chunk: Uint8Array, waitedMs: number, totalBytes: number): 'gzip' | 'plain' | undefined {
+  add(chunk: Uint8Array, waitedMs: number, totalBytes: number): Choice | undefined {
     this.#sample.add(chunk);
-    this.#receivedBytes += chunk.length;
-    this.#bytes += chunk.length;
-    this.#waitedMs += waitedMs;
-    const hasWaited = this.#waitedMs >= WINDOW_MS && this.#bytes >= MIN_WINDOW_BYTES;
-    if (!hasWaited && this.#bytes < WINDOW_BYTES) return undefined;
-    const rate = (1_000 * this.#bytes) / Math.max(1, this.#waitedMs);
-    this.#bytes = 0;
-    this.#waitedMs = 0;
-    const plainSeconds = (totalBytes - this.#receivedBytes) / rate;
-    const pays = (ratio: number): boolean =>
-      plainSeconds > MIN_SPEEDUP * (totalBytes / rate / gzipSpeedup(rate, ratio) + RESTART_SECONDS);
+    if (!this.#meter.add(chunk.length, waitedMs)) return undefined;
+    const pays = (ratio: number): boolean => {
+      const rate = Math.min(this.#gzipRate, this.rate * gzipSpeedup(this.rate, ratio));
+      return this.#meter.isOvertakenAt(rate, totalBytes);
+    };
     // The sample is compressed only if the best case would pay.
     const wasSlow = this.#wasSlow;
-    this.#wasSlow = pays(0) && pays(this.#sample.ratio());
+    this.#wasSlow = pays(0) && !this.#isLocal() && pays(this.#sample.ratio());
     // One slow measurement may be a pause of a busy member, which gzip would slow down much more.
     if (this.#wasSlow) return wasSlow ? 'gzip' : undefined;
     return 'plain';
+  }
+}
+
+/** Checks a `LinkProbe`'s choice of gzip, which is wrong if the member's CPU was the limit. */
+export class GzipProbe {
+  readonly #meter = new Meter();
+  readonly #plainRate: number;
+  #slowMeasurements = 0;
+
+  /** @param plainRate what the uncompressed transfer has reached, in bytes per second */
+  constructor(plainRate: number) {
+    this.#plainRate = plainRate;
+  }
+
+  /** In bytes per second after decompression, as last measured. */
+  get rate(): number {
+    return this.#meter.rate;
+  }
+
+  /** Like `LinkProbe.add`. */
+  add(chunk: Uint8Array, waitedMs: number, totalBytes: number): Choice | undefined {
+    if (!this.#meter.add(chunk.length, waitedMs)) return undefined;
+    const isSlow = this.#meter.isOvertakenAt(this.#plainRate, totalBytes);
+    this.#slowMeasurements = isSlow ? this.#slowMeasurements + 1 : 0;
+    return this.#slowMeasurements < SLOW_GZIP_MEASUREMENTS ? 'gzip' : 'plain';
+  }
+}
+
+class Meter {
+  rate = 0;
+  #receivedBytes = 0;
+  #bytes = 0;
+  #waitedMs = 0;
+
+  /** Returns true if the bytes complete a measurement. */
+  add(bytes: number, waitedMs: number): boolean {
+    this.#receivedBytes += bytes;
+    this.#bytes += bytes;
+    this.#waitedMs += waitedMs;
+    const hasWaited = this.#waitedMs >= WINDOW_MS && this.#bytes >= MIN_WINDOW_BYTES;
+    if (!hasWaited && this.#bytes < WINDOW_BYTES) return false;
+    this.rate = (1_000 * this.#bytes) / Math.max(1, this.#waitedMs);
+    this.#bytes = 0;
+    this.#waitedMs = 0;
+    return true;
+  }
+
+  /** True if a new transfer at `rate` would end clearly sooner than this one. */
+  isOvertakenAt(rate: number, totalBytes: number): boolean {
+    const remainingSeconds = (totalBytes - this.#receivedBytes) / this.rate;
+    return remainingSeconds > MIN_SPEEDUP * (totalBytes / rate + RESTART_SECONDS);
   }
 }

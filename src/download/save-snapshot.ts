@@ -12,7 +12,7 @@ import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
 import type { DatabaseSizes } from './database-sizes.ts';
-import { LinkProbe } from './link-probe.ts';
+import { type Choice, GzipProbe, LinkProbe } from './link-probe.ts';
 import { SnapshotStalled, streamSnapshot } from './snapshot-stream.ts';
 import { type TransferSample, transferAbortReason } from './transfer-limit.ts';
 import type { TransferPolicy } from './transfer-policy.ts';
@@ -40,25 +40,31 @@ export interface SaveOptions {
   readonly signal: AbortSignal;
 }
 
-/**
- * `measure` is uncompressed, and gives up as soon as gzip would be faster. `probe` also gives up as
- * soon as it would not.
- */
-type Method = 'plain' | 'gzip' | 'measure' | 'probe';
+interface Method {
+  readonly isGzip: boolean;
+  /** The download ends as soon as its probe prefers the other encoding. */
+  readonly newProbe?: () => LinkProbe | GzipProbe;
+  /** True if it also ends when the probe prefers this one. */
+  readonly onlyMeasures?: boolean;
+}
 
-/** Ends an uncompressed download with the result of its measurement. */
-class Measured extends Error {
-  readonly prefersGzip: boolean;
+/** Ends a download with the result of its measurement. */
+export class Measured extends Error {
+  readonly choice: Choice;
+  /** What the download has reached, in bytes per second. */
+  readonly rate: number;
 
-  constructor(prefersGzip: boolean) {
-    super('the link has been measured');
-    this.prefersGzip = prefersGzip;
+  constructor(choice: Choice, rate: number) {
+    super(choice === 'gzip' ? 'the link is the limit' : 'gzip is slower');
+    this.choice = choice;
+    this.rate = rate;
   }
 }
 
 /**
  * Downloads a snapshot from a member, as `etcdctl snapshot save` does, and returns its path. It uses
- * gzip as the policy says, and falls back to a plain transfer if the member refuses that.
+ * gzip as the policy says, and falls back to a plain transfer if that is faster or the member
+ * refuses gzip.
  *
  * A member cannot reuse freed pages while it sends a snapshot, so its database grows with every
  * write. The transfer is aborted with SOURCE_SPACE before the database nears its quota. Throws
@@ -67,18 +73,25 @@ class Measured extends Error {
 export async function saveSnapshot(options: SaveOptions): Promise<string> {
   const { policy, stall } = options;
   const { compression, logger } = policy;
-  let method: Method = ({ auto: 'measure', on: 'gzip', off: 'plain' } as const)[compression];
+  let gzipRate: number | undefined;
+  const measuring = { isGzip: false, newProbe: () => new LinkProbe(policy.isLocal, gzipRate) };
+  let method: Method = compression === 'auto' ? measuring : { isGzip: compression === 'on' };
   for (let restarts = 0; ; ) {
     try {
       return await download(options, method);
     } catch (error) {
       const reason = errorText(error);
-      if (error instanceof Measured) {
-        logger.info('the link is the limit, downloading the snapshot again with gzip');
-        method = 'gzip';
-      } else if (method === 'gzip' && isGzipRefused(error)) {
+      if (error instanceof Measured && method.isGzip) {
+        logger.info(`${reason}, downloading the snapshot again without it`);
+        // The link itself may have slowed down, which the next measurement shows.
+        [method, gzipRate] = [measuring, error.rate];
+      } else if (error instanceof Measured) {
+        logger.info(`${reason}, downloading the snapshot again with gzip`);
+        // The second choice of gzip is final, so that the download ends.
+        method = gzipRate === undefined ? gzipAgainst(error.rate) : { isGzip: true };
+      } else if (method.isGzip && isGzipRefused(error)) {
         logger.info({ reason }, 'the member refuses gzip, downloading the snapshot without it');
-        method = 'plain';
+        method = { isGzip: false };
       } else if (!(error instanceof SnapshotStalled)) throw error;
       else if (stall !== undefined || restarts === MAX_RESTARTS) throw stall?.error ?? error;
       else {
@@ -89,20 +102,28 @@ export async function saveSnapshot(options: SaveOptions): Promise<string> {
   }
 }
 
-/** Like `saveSnapshot`, but tries only once, and only with gzip. */
-export function saveGzipSnapshot(options: SaveOptions): Promise<string> {
-  return download(options, 'gzip');
+/**
+ * Like `saveSnapshot`, but tries only once, and only with gzip. Throws `Measured` if a transfer at
+ * `plainRate`, in bytes per second, would be faster.
+ */
+export function saveGzipSnapshot(options: SaveOptions, plainRate = 0): Promise<string> {
+  return download(options, gzipAgainst(plainRate));
 }
 
-/** Downloads the start of a snapshot, and returns true if the whole would arrive sooner in gzip. */
-export async function probeLink(options: SaveOptions): Promise<boolean> {
+/** Downloads the start of a snapshot. Returns its rate if the whole would arrive sooner in gzip. */
+export async function probeLink(options: SaveOptions): Promise<number | undefined> {
+  const newProbe = (): LinkProbe => new LinkProbe(options.policy.isLocal);
   try {
-    await rm(await download(options, 'probe'));
-    return false;
+    await rm(await download(options, { isGzip: false, newProbe, onlyMeasures: true }));
+    return undefined;
   } catch (error) {
-    if (error instanceof Measured) return error.prefersGzip;
+    if (error instanceof Measured) return error.choice === 'gzip' ? error.rate : undefined;
     throw error;
   }
+}
+
+function gzipAgainst(plainRate: number): Method {
+  return { isGzip: true, newProbe: () => new GzipProbe(plainRate) };
 }
 
 async function download(options: SaveOptions, method: Method): Promise<string> {
@@ -142,12 +163,11 @@ async function download(options: SaveOptions, method: Method): Promise<string> {
 /** Yields the bytes of the database as they arrive, followed by its hash. */
 async function* snapshotChunks(
   { client, policy, onProgress, stall, signal }: SaveOptions,
-  method: Method,
+  { isGzip, newProbe, onlyMeasures }: Method,
   received: { bytes: number },
 ): AsyncGenerator<Uint8Array> {
   const { limiter, logger } = policy;
-  const isGzip = method === 'gzip';
-  const probe = method === 'measure' || method === 'probe' ? new LinkProbe() : undefined;
+  const probe = newProbe?.();
   const what = `downloading a snapshot${isGzip ? ' with gzip' : ''}`;
   const progress = new TransferProgress({ logger, what });
   const stalledMs = stall?.timeoutMs ?? STALLED_MS;
@@ -159,8 +179,8 @@ async function* snapshotChunks(
     progress.report(received.bytes, totalBytes);
     onProgress?.(received.bytes, totalBytes);
     const choice = probe?.add(chunk.blob, waitedMs, totalBytes);
-    if (choice === 'gzip' || (choice === 'plain' && method === 'probe'))
-      throw new Measured(choice === 'gzip');
+    if (probe && choice && (onlyMeasures || isGzip !== (choice === 'gzip')))
+      throw new Measured(choice, probe.rate);
     yield chunk.blob;
   }
 }

@@ -8,16 +8,14 @@ export interface TransferPolicy {
   readonly compression: CompressionMode;
   /** Counts the bytes on the wire. undefined without --snapshot-rate-limit. */
   readonly limiter: RateLimiter | undefined;
+  /** True while the other end is known to be at this site, where neither gzip nor a limit pays. */
+  readonly isLocal?: () => boolean;
   readonly logger: Logger;
 }
 
 const limiters = new WeakMap<Context['config'], RateLimiter>();
 
-/**
- * All transfers under one configuration share a limiter, since they may share a link.
- *
- * @param isLocal true while the other end is known to be at this site, where no limit applies
- */
+/** All transfers under one configuration share a limiter, since they may share a link. */
 export function transferPolicyOf(
   { config, logger }: Context,
   isLocal = (): boolean => false,
@@ -25,5 +23,5 @@ export function transferPolicyOf(
   const { compression, snapshotRateLimit } = config;
   if (snapshotRateLimit > 0 && !limiters.has(config))
     limiters.set(config, new RateLimiter(snapshotRateLimit));
-  return { compression, limiter: limiters.get(config)?.unless(isLocal), logger };
+  return { compression, limiter: limiters.get(config)?.unless(isLocal), isLocal, logger };
 }

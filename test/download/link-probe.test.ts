@@ -1,12 +1,16 @@
 import { expect, test } from 'vitest';
-import { LinkProbe } from '../../src/download/link-probe.ts';
+import { GzipProbe, LinkProbe } from '../../src/download/link-probe.ts';
 import { randomValue, registryValue } from '../kit/registry-values.ts';
 
 const CHUNK_BYTES = 32 * 1024;
 const json = registryValue(1, CHUNK_BYTES);
 
-function firstChoice(chunk: Uint8Array, megabitsPerSecond: number, totalBytes: number) {
-  const probe = new LinkProbe();
+function firstChoice(
+  chunk: Uint8Array,
+  megabitsPerSecond: number,
+  totalBytes: number,
+  probe = new LinkProbe(),
+) {
   const waitedMs = (8 * chunk.length) / (1_000 * megabitsPerSecond);
   for (;;) {
     const choice = probe.add(chunk, waitedMs, totalBytes);
@@ -22,6 +26,16 @@ test.for([
   ['a transfer that is nearly over', json, 20, 3e6, 'plain'],
 ] as const)('decides for %s', ([, chunk, rate, totalBytes, expected]) => {
   expect(firstChoice(chunk, rate, totalBytes)).toBe(expected);
+});
+
+test('a slow member at this site is no reason for gzip', () => {
+  expect(firstChoice(json, 20, 100e6, new LinkProbe(() => true))).toBe('plain');
+});
+
+test('a pause of the member is no reason to drop gzip', () => {
+  const probe = new GzipProbe(8e6);
+  const waits = [0, 0, 0, 0, 15_000, ...Array(900).fill(1)];
+  expect(waits.map(waitedMs => probe.add(json, waitedMs, 100e6))).not.toContain('plain');
 });
 
 test('a pause of the member is no reason for gzip', () => {

@@ -1,12 +1,14 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { status } from '@grpc/grpc-js';
 import { pino } from 'pino';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
+import type { RateLimiter } from '../../src/base/util/rate-limiter.ts';
 import type { DatabaseSize } from '../../src/download/database-sizes.ts';
 import { saveSnapshot } from '../../src/download/save-snapshot.ts';
 import type { StreamListener } from '../../src/etcd/client/connection.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
+import { useFakeClock } from '../kit/clock.ts';
 import { Folder } from '../storage/snapshot/file.ts';
 import { field } from '../storage/snapshot/records.ts';
 
@@ -108,6 +110,33 @@ describe('a snapshot requested from the source', () => {
     });
     expect(readFileSync(file, 'utf8')).toBe('data');
     expect(calls.map(({ isGzip }) => isGzip)).toEqual([true, false]);
+  });
+
+  test.for([
+    ['stays in gzip on a slow link', [500, 100], [false, true]],
+    ['drops gzip if that is slower', [500, 2_000, 500], [false, true, false]],
+    [
+      'returns to gzip once if the link slows down',
+      [500, 1_500, 5_000, 15_000],
+      [false, true, false, true],
+    ],
+  ] as const)('%s', async ([, chunkMs, expected]) => {
+    useFakeClock();
+    using folder = new Folder();
+    const chunk = 'x'.repeat(MIB / 8);
+    const parts = Array.from({ length: 20 }, (_, i) => part(chunk, (19 - i) * chunk.length));
+    const { client, calls } = memberWith(parts, 'end');
+    const take = async () => void vi.advanceTimersByTime(chunkMs[calls.length - 1] ?? 0);
+    const file = await saveSnapshot({
+      client,
+      sizes: { read: async () => [] },
+      dir: folder.dir,
+      policy: { ...policy, limiter: { take } as unknown as RateLimiter },
+      signal: new AbortController().signal,
+    });
+    expect(calls.map(({ isGzip }) => isGzip)).toEqual(expected);
+    expect(readFileSync(file).length).toBe(parts.length * chunk.length);
+    expect(readdirSync(folder.dir)).toHaveLength(1);
   });
 
   test("fails with the caller's error if it stalls and the caller cannot wait", async () => {

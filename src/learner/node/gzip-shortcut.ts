@@ -3,6 +3,7 @@ import { compareVersions } from '../../base/model/versions.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { LinkProbe } from '../../download/link-probe.ts';
 import {
+  Measured,
   probeLink,
   type SaveOptions,
   saveGzipSnapshot,
@@ -25,7 +26,7 @@ import type { SnapshotIntake } from './snapshot-intake.ts';
 const MIN_VERSION = '3.5.4';
 /** A smaller database is not worth a measurement. */
 const MIN_DATABASE_BYTES = 4 * 1024 * 1024;
-/** Downloads in place of one transfer. Only a stalled one is followed by another. */
+/** Downloads in place of one transfer. Only a stalled or slow one is followed by another. */
 const MAX_ATTEMPTS = 3;
 
 type Save = typeof saveSnapshot;
@@ -82,7 +83,7 @@ export class GzipShortcut {
     const { compression, limiter, logger } = policy;
     const signal = AbortSignal.any([this.#options.signal, transfer.ended]);
     const progress = new TransferProgress({ logger, what: "receiving the leader's snapshot" });
-    let probe = new LinkProbe();
+    let probe = new LinkProbe(policy.isLocal);
     let attempts = compression === 'off' ? MAX_ATTEMPTS : 0;
     let isReplaced = false;
     this.#transfer = progress;
@@ -100,7 +101,8 @@ export class GzipShortcut {
       if (!isForced && choice !== 'gzip') return;
       try {
         await this.#replacingLog;
-        await this.#replace(message, saveGzipSnapshot, signal);
+        const plainRate = compression === 'on' ? 0 : probe.rate;
+        await this.#replace(message, options => saveGzipSnapshot(options, plainRate), signal);
       } catch (error) {
         if (signal.aborted) return;
         // The leader's slower transfer would endanger the source even more.
@@ -108,8 +110,9 @@ export class GzipShortcut {
         else this.#logFallback(error);
         // What stalled the download may have cut the leader's connection too. Another attempt waits
         // for new data on it, so that a dead transfer is noticed and repaired.
-        attempts = error instanceof SnapshotStalled ? attempts + 1 : MAX_ATTEMPTS;
-        probe = new LinkProbe();
+        const isSlow = error instanceof Measured;
+        attempts = isSlow || error instanceof SnapshotStalled ? attempts + 1 : MAX_ATTEMPTS;
+        probe = new LinkProbe(policy.isLocal, isSlow ? error.rate : undefined);
         return;
       }
       isReplaced = true;
@@ -171,7 +174,8 @@ export class GzipShortcut {
     if (toNumber(dbSize) < MIN_DATABASE_BYTES) return undefined;
     // The leader's appends cannot be slowed down.
     if (policy.limiter !== undefined) return saveSnapshot;
-    return (await probeLink({ client, sizes, dir, policy, signal })) ? saveGzipSnapshot : undefined;
+    const plainRate = await probeLink({ client, sizes, dir, policy, signal });
+    return plainRate === undefined ? undefined : options => saveGzipSnapshot(options, plainRate);
   }
 
   /** @param offer the leader's MsgSnap, or its first append */
