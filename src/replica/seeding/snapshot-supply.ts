@@ -291,7 +291,9 @@ export class SnapshotSupply {
       : (undoBase ?? (await source.readIndex(READ_INDEX_TIMEOUT_MS, signal)));
     if (this.#leader.needsBaseSnapshot) {
       if (minIndex === undefined) return;
-      if (!(await this.#canUseExistingSnapshot())) await this.#ensureSnapshot(minIndex);
+      // The members may have to hash their databases to show that an older snapshot will do.
+      const isOlder = (seeder.newest ?? 0) < minIndex;
+      if (isOlder && !(await this.#canUseExistingSnapshot())) await this.#ensureSnapshot(minIndex);
       if (undoBase === undefined) await this.#requireStandbyNotAhead();
       else await this.#requireBaseNotOutdated(undoBase);
       const problem = await this.#findVersionProblem(members());
