@@ -21,6 +21,7 @@ interface HistoryOptions {
 /**
  * Passes a cluster's changes between two revisions to `visit`, in order. Returns false if they are too
  * many, or some are missing, as after a compaction. The client must be allowed to read all keys.
+ * Its member needs no leader.
  */
 export async function readHistory(
   client: EtcdClient,
@@ -40,5 +41,6 @@ export async function readHistory(
     visited = changes.at(-1)?.revision ?? visited;
   }
   // etcd accepts a watch from the compacted revision itself, but may have dropped its deletions.
-  return !(await isCompacted(client, fromByteString(FROM_KEY), Math.max(1, after)));
+  const anyKey = fromByteString(FROM_KEY);
+  return !(await isCompacted(client, anyKey, Math.max(1, after), { serializable: true }));
 }

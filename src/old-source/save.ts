@@ -39,7 +39,7 @@ export interface SaveOptions {
   readonly from: { readonly client: EtcdClient; readonly name: string; readonly revision: number };
   /** Monitors the old source's quota during the download. A fenced cluster does not need that. */
   readonly sizes?: Pick<DatabaseSizes, 'read'>;
-  /** The disk space that the snapshot must leave free, in place of the usual reserve. */
+  /** The disk space that the save must leave free, in place of the usual reserve. */
   readonly reserveBytes?: number | undefined;
   readonly policy: TransferPolicy;
   readonly promoted: EtcdClient;
@@ -47,6 +47,8 @@ export interface SaveOptions {
   readonly folder: string;
   /** The old source's last revision that was replicated. */
   readonly commonRevision: number;
+  /** Called whenever data has arrived. */
+  readonly onProgress?: () => void;
   readonly signal: AbortSignal;
 }
 
@@ -90,14 +92,19 @@ async function save<Comparison extends object>(
     signal,
   });
   const lost = lastUnsaved({ from: commonRevision + 1, to: compactRevision }, journal?.saved);
-  const saved = {
+  return await writeSummary({
     folder,
     common_revision: commonRevision,
     revision,
     changes,
     ...(lost !== undefined && { compacted_revision: lost }),
     ...(await orAborted(compare(snapshot), signal)),
-  };
+  });
+}
+
+/** Finishes a save whose other files are synced. */
+export async function writeSummary<Saved extends SavedChanges>(saved: Saved): Promise<Saved> {
+  const { folder } = saved;
   const summary = JSON.stringify({ format: FORMAT, ...saved }, null, 2);
   // This also syncs the folder.
   await replaceFile(join(folder, SUMMARY_FILE), `${summary}\n`);
@@ -105,16 +112,20 @@ async function save<Comparison extends object>(
   return saved;
 }
 
+export async function emptyFolder(folder: string): Promise<void> {
+  await rm(folder, { recursive: true, force: true });
+  await mkdir(folder, { mode: 0o700 });
+}
+
 type DownloadOptions = Pick<
   SaveOptions,
-  'from' | 'sizes' | 'policy' | 'folder' | 'reserveBytes' | 'signal'
+  'from' | 'sizes' | 'policy' | 'folder' | 'reserveBytes' | 'onProgress' | 'signal'
 >;
 
 /** Writes snapshot.db into a new folder, and checks it. The caller must sync the folder. */
 export async function downloadSnapshot(options: DownloadOptions): Promise<SnapshotFile> {
   const { from, folder } = options;
-  await rm(folder, { recursive: true, force: true });
-  await mkdir(folder, { mode: 0o700 });
+  await emptyFolder(folder);
   const path = join(folder, 'snapshot.db');
   await rename(await download(options), path);
   await using file = await open(path, 'r+');
@@ -127,7 +138,7 @@ export async function downloadSnapshot(options: DownloadOptions): Promise<Snapsh
 }
 
 function download(options: DownloadOptions): Promise<string> {
-  const { from, sizes, policy, folder, reserveBytes, signal } = options;
+  const { from, sizes, policy, folder, reserveBytes, onProgress, signal } = options;
   const error = new SyncerError('FAILBACK_FAILED', `${from.name} stopped sending its snapshot`);
   return saveSnapshot({
     client: from.client,
@@ -136,6 +147,7 @@ function download(options: DownloadOptions): Promise<string> {
     reserveBytes,
     policy,
     stall: { timeoutMs: STALLED_MS, error },
+    ...(onProgress && { onProgress }),
     signal,
   });
 }

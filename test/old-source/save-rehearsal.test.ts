@@ -23,13 +23,13 @@ async function optionsWith(status: () => Promise<object>) {
     from: { client: client as unknown as EtcdClient, name: 'the standby', revision: 1 },
     policy: { compression: 'off', limiter: undefined, logger: pino({ enabled: false }) } as const,
     folder: join(dataDir, 'saved'),
-    commonRevision: 1,
+    commonRevision: 0,
     signal: new AbortController().signal,
   };
 }
 
 test("a full disk skips the save of a rehearsal's writes, but of no others", async () => {
-  const options = await optionsWith(async () => ({ dbSize: LARGER_THAN_ANY_DISK }));
+  const options = await optionsWith(async () => ({ dbSize: LARGER_THAN_ANY_DISK, errors: [] }));
   expect(await saveWarnings(tmpdir(), LARGER_THAN_ANY_DISK)).toHaveLength(1);
   expect(await saveRehearsal(options, () => false)).toEqual({
     unsaved: expect.stringContaining('free, need'),
@@ -52,5 +52,12 @@ test('a save that hangs is given up once a failover has waited for it', async ()
   await vi.advanceTimersByTimeAsync(60_000);
   isFailover = true;
   await vi.advanceTimersByTimeAsync(10_000);
-  expect(await saving).toEqual({ unsaved: expect.stringContaining('at most 10 s') });
+  expect(await saving).toEqual({ unsaved: expect.stringContaining('no progress for 10 s') });
+});
+
+test('a failover does not download a large database', async () => {
+  const options = await optionsWith(async () => ({ dbSize: 2 ** 30, errors: [] }));
+  expect(await saveRehearsal(options, () => true)).toEqual({
+    unsaved: expect.stringContaining('does not wait for a snapshot of 1'),
+  });
 });

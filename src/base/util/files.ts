@@ -53,8 +53,12 @@ export async function diskSpaceShortage(
  * Throws SNAPSHOT_WRITE unless `bytes` are free. The local log is on the same disk, so filling it
  * would stop replication.
  */
-export async function requireFreeSpace(dir: string, bytes: number): Promise<void> {
-  const shortage = await diskSpaceShortage(dir, bytes);
+export async function requireFreeSpace(
+  dir: string,
+  bytes: number,
+  reserveBytes?: number,
+): Promise<void> {
+  const shortage = await diskSpaceShortage(dir, bytes, reserveBytes);
   if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
 }
 

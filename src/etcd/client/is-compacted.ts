@@ -10,9 +10,10 @@ export async function isCompacted(
   client: EtcdClient,
   key: Uint8Array,
   revision: number,
+  { serializable = false } = {},
 ): Promise<boolean> {
   try {
-    await client.range({ key, revision, count_only: true });
+    await client.range({ key, revision, count_only: true, serializable });
     return false;
   } catch (error) {
     if (isEtcdError(error, 'required revision has been compacted')) return true;

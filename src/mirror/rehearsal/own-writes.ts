@@ -8,16 +8,18 @@ import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { readHistory } from '../../old-source/read-history.ts';
-import { type SaveOptions, saveChanges } from '../../old-source/save.ts';
-import { type SaveOutcome, saveRehearsal } from '../../old-source/save-rehearsal.ts';
+import { saveChanges } from '../../old-source/save.ts';
+import {
+  type RehearsalSaveOptions as Options,
+  type SaveOutcome,
+  saveRehearsal,
+} from '../../old-source/save-rehearsal.ts';
 import { reverseConfig } from '../failback/reverse-options.ts';
 import { UnsavedWrites } from '../writer/seeding/unsaved-writes.ts';
 import { RehearsalCopies } from './copies.ts';
 import { keyOf, type PromotedStandby, passGuard, wasRestored } from './evidence.ts';
 
-/* Saves a snapshot of the standby, and its changes since clients could write, as a failback would. */
-
-type Options = Omit<SaveOptions, 'promoted'>;
+/* Saves the standby's changes since clients could write. */
 
 /** Waits neither for the test's clients to stop, nor for a working disk. */
 export async function saveForFailover(standby: PromotedStandby): Promise<SaveOutcome> {
@@ -85,6 +87,7 @@ async function saveOptionsOf(standby: PromotedStandby): Promise<Options> {
     policy: transferPolicyOf(context),
     folder: resolve(folder),
     commonRevision: (await wasRestored(standby)) ? 0 : opened,
+    isUnproven: standby.confirmedId !== undefined,
     signal,
   };
 }

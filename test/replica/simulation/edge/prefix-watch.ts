@@ -10,6 +10,10 @@ export class PrefixWatch {
 
   async open(): Promise<void> {}
 
+  take(): readonly never[] {
+    return [];
+  }
+
   advance(revision: number): RevisionRange {
     return { from: this.reached + 1, to: revision };
   }
