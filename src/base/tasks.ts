@@ -14,7 +14,7 @@ const LISTED_AFTER_SECONDS = 1;
  */
 const STALL = { intervals: 3, minMs: 5_000, maxMs: 30_000 };
 
-export type Unit = 'bytes' | 'keys' | 'rows' | 'leases' | 'entries' | 'revisions';
+type Unit = 'bytes' | 'keys' | 'rows' | 'leases' | 'entries' | 'revisions';
 
 /** An element of `tasks` in /status. */
 export interface TaskStatus {
@@ -113,13 +113,20 @@ export function startTask(step: string, unit?: Unit, total?: number): Task {
   return Object.assign(meter, listing);
 }
 
+/** See `TaskStatus.background`. */
+export function startBackgroundTask(step: string, unit?: Unit): Task {
+  const meter = new Meter();
+  const listing = listTasks(() => [{ ...taskStatus(step, unit, meter), background: true }]);
+  return Object.assign(meter, listing);
+}
+
 /** For work that cannot be counted, such as one long request. */
 export async function withTask<T>(step: string, work: () => Promise<T>): Promise<T> {
   using _ = startTask(step);
   return await work();
 }
 
-export function taskStatus(step: string, unit: Unit | undefined, meter: Meter): TaskStatus {
+function taskStatus(step: string, unit: Unit | undefined, meter: Meter): TaskStatus {
   const { done, total, rate, isStalled } = meter;
   const seconds = Math.round(meter.seconds * 1_000) / 1_000;
   const elapsed = `${formatSeconds(seconds)} so far`;

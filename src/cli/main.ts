@@ -7,6 +7,7 @@ import { printable } from '../base/util/printable.ts';
 import { VERSION } from '../base/version.ts';
 import { COMMANDS, groupCommands } from './commands.ts';
 import { normalizeArgs } from './options/normalize-args.ts';
+import { showProgress } from './terminal/progress.ts';
 import { runnable } from './terminal/runnable.ts';
 
 /*
@@ -79,6 +80,8 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 process.stderr.on('error', () => undefined);
 
 try {
+  // The service logs its progress instead.
+  using _ = first === 'run' ? undefined : showProgress(process.stderr, process.stdout);
   await program.parseAsync(normalizeArgs(program, process.argv.slice(2)), { from: 'user' });
 } catch (error) {
   process.exitCode = reportError(error);

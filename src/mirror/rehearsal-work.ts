@@ -1,6 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isRetried } from '../base/errors/error-codes.ts';
 import { SyncerError } from '../base/errors/errors.ts';
+import { startTask } from '../base/tasks.ts';
 import { startRepeating } from '../base/util/pause.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
 import type { ModeContext } from '../server/mode.ts';
@@ -73,6 +74,7 @@ export class RehearsalWork {
   async discard(until: AbortSignal): Promise<void> {
     const context = this.#context;
     const request = this.#promoter.waitingRequest;
+    using _task = startTask('ending the rehearsal');
     const cancelled = new AbortController();
     await using _cancellation = startRepeating(async () => {
       if (this.#promoter.waitingRequest !== request)

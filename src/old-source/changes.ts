@@ -48,7 +48,7 @@ async function* snapshotLines(options: ChangesOptions): AsyncGenerator<Line> {
   const liveLeases = new Set<bigint>();
   for await (const batch of snapshot.leases()) for (const [id] of batch) liveLeases.add(id);
   const leaseOf = new Map<string, bigint>();
-  for await (const rows of snapshot.rows()) {
+  for await (const rows of snapshot.rows('ascending', 'listing the changes')) {
     signal.throwIfAborted();
     for (const { key, revision, record } of rows) {
       const lease = record?.lease ?? leaseOf.get(key);

@@ -3,6 +3,7 @@ import { toSyncerError } from '../base/errors/errors.ts';
 import { Metrics } from '../base/metrics.ts';
 import { configurationOf } from '../base/model/configuration.ts';
 import { resolver } from '../base/net/lookup.ts';
+import { runningTasks } from '../base/tasks.ts';
 import type { Context } from '../config/context.ts';
 import { configuredHosts, hostsOf } from '../config/hosts.ts';
 import { HistoryRecorder } from '../history/record/recorder.ts';
@@ -231,11 +232,13 @@ export class Server<M extends Mode = Mode> {
     );
     const history = this.#context.history?.status;
     const dns = resolver.problems;
+    const tasks = runningTasks();
     const { mismatch } = this.#endpoints;
     const primary_record = this.#primary.statusIn({ ...common, ...(promotion && { promotion }) });
     const facts = {
       ...withConfiguration(common, config),
       ...(dns.length > 0 && { dns }),
+      ...(tasks.length > 0 && { tasks }),
       ...(history && { history }),
       ...(promotion && { promotion: afterConfirmation(promotion, primary_record) }),
       ...(mismatch !== undefined && { config_error: mismatch }),

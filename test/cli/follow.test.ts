@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, test, vi } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
 import { followFailback } from '../../src/cli/failback/follow.ts';
-import { follow, type Polling, stepPrinter } from '../../src/cli/service/follow.ts';
+import { follow, type Polling, StepPrinter } from '../../src/cli/service/follow.ts';
 import type { RunningSyncer } from '../../src/server/admin-client.ts';
 import type { FailbackStatus } from '../../src/server/status/fields/switchover-status.ts';
 import type { Status } from '../../src/server/status/status.ts';
@@ -74,8 +74,9 @@ describe('follow', () => {
   });
 });
 
-test('stepPrinter escapes control characters', () => {
-  stepPrinter(output)('member \x1b[2J');
+test('StepPrinter escapes control characters', () => {
+  using steps = new StepPrinter(output);
+  steps.show('member \x1b[2J');
   expect(printed).toEqual([expect.stringMatching(/^member [ -~]+\n$/)]);
 });
 

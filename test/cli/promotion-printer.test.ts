@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { Logger } from '../../src/base/logger.ts';
 import { PromotionPrinter } from '../../src/cli/promote/promotion-printer.ts';
+import { ServiceTasks } from '../../src/cli/terminal/progress.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 
 const STEPS: readonly Partial<PromotionStatus>[] = [
@@ -28,7 +29,7 @@ function render(
   };
   const lines: string[] = [];
   const info = ({ step }: { step: string }): number => lines.push(step);
-  const steps = new PromotionPrinter(screen, { info } as unknown as Logger);
+  using steps = new PromotionPrinter(screen, { info } as unknown as Logger);
   for (const [i, status] of STEPS.entries())
     steps.show({ warnings, ...status } as PromotionStatus, i * 1_000);
   return { text: screen.text.replaceAll('\u001b[K', ''), lines };
@@ -68,10 +69,23 @@ test('warnings are printed before clients are told to switch', () => {
 test('a blocker after the end of replication is printed once', () => {
   const written: string[] = [];
   const screen = { write: (text: string) => void written.push(text) };
-  const printer = new PromotionPrinter(screen, { info: () => undefined } as unknown as Logger);
+  using printer = new PromotionPrinter(screen, { info: () => undefined } as unknown as Logger);
   for (const hindrances of [[], [{ text: 'no leader' }], [{ text: 'no leader' }]]) {
     const status: Partial<PromotionStatus> = { step: 'ending replication', hindrances };
     printer.show(status as PromotionStatus);
   }
   expect(written).toEqual(['no leader\n']);
+});
+
+test("a failover that ends a rehearsal says so, and shows the service's figures", () => {
+  const written: string[] = [];
+  const screen = { isTTY: true, write: (text: string) => void written.push(text) };
+  using printer = new PromotionPrinter(screen, {} as Logger);
+  using service = new ServiceTasks();
+  const task = { step: 'sending', detail: '4 s left', seconds: 4, seconds_left: 4 };
+  service.update({ tasks: [{ ...task, done: 1, total: 2 }] });
+  printer.show({ step: 'asking the source', ends_rehearsal: true } as PromotionStatus, 0);
+  printer.show({ step: 'draining' } as PromotionStatus, 8_000);
+  expect(written[0]).toContain('[#####-----] sending: 4 s left');
+  expect(written[1]).toContain('✓ ending the rehearsal, 8.0 s');
 });

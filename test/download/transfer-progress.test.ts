@@ -1,5 +1,4 @@
 import { expect, test, vi } from 'vitest';
-import { createLogger } from '../../src/base/logger.ts';
 import { TransferProgress } from '../../src/download/transfer-progress.ts';
 import { BootstrapProgress } from '../../src/mirror/pipeline/bootstrap-progress.ts';
 import { describeBytes, describeProgress } from '../../src/server/status/fields/phase.ts';
@@ -38,10 +37,10 @@ test('allows for pages that take long to arrive', () => {
 
 test('a bootstrap step that has stalled shows no remaining time either', async () => {
   useFakeClock();
-  const progress = new BootstrapProgress(createLogger({ level: 'silent', format: 'json' }));
+  const progress = new BootstrapProgress();
   await progress.track(async () => {
-    progress.start('saving', 0, 0);
-    progress.report(MIB, 0, 4 * MIB);
+    progress.start('comparing', 0, 400);
+    progress.report(100, 0);
     vi.advanceTimersByTime(6_000);
     expect(progress.current?.stalled).toBe(true);
     progress.start('loading', 0, 10);

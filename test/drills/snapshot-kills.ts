@@ -87,9 +87,9 @@ export const snapshotKills: Drill = {
 function lastStep(log: string): string {
   const messages = [...log.matchAll(/"msg":"([^"]*)"/g)].map(([, text = '']) => text);
   const last =
-    messages.findLast(text => !text.startsWith('bootstrapping: ')) ?? 'nothing logged yet';
-  const step = messages.findLast(text => text.startsWith('bootstrapping: '));
-  return step === undefined ? last : `${last}, ${step.split(' ')[1]}`;
+    messages.findLast(text => !text.includes('ing the snapshot: ')) ?? 'nothing logged yet';
+  const step = messages.findLast(text => text.includes('ing the snapshot: '));
+  return step === undefined ? last : `${last}, ${step.split(' ')[0]}`;
 }
 
 function counted(texts: readonly string[]): string {

@@ -324,7 +324,7 @@ describe('bootstrap from a file', () => {
     const metrics = await get('/metrics');
     expect(metrics).toMatch(/^etcd_syncer_bootstrap_[a-z_]+(\{[^}]*\})? [0-9.e+]+$/m);
     await until(
-      async () => program.stderr.includes('bootstrapping: '),
+      async () => /(loading|comparing) the snapshot: /.test(program.stderr),
       'a progress line in the log',
     );
     pair.destination.members[0]?.signal('SIGCONT');

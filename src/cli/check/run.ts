@@ -10,12 +10,11 @@ import { hasV2Keys, v2KeysSkippedError } from '../../preflight/v2-keys.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { checkWithEnsemble } from '../../sources/zookeeper/check/ensemble-check.ts';
 import { fetchStatus } from '../inspect/status.ts';
-import { ProgressBar } from '../terminal/progress-bar.ts';
+import { sendProgressTo } from '../terminal/progress.ts';
 import type { CheckFlags } from './flags.ts';
 import { authenticateAt } from './logins.ts';
 import type { CheckResumeFile } from './resume-file.ts';
 
-const LOG_EVERY_MS = 10_000;
 const LAG_POLL_MS = 1_000;
 
 /** The check options that do not depend on the source or on the running etcd-syncer. */
@@ -66,13 +65,8 @@ export async function checkSource(
         ? undefined
         : { list: logins, source: sourceLogin, destination: destinationLogin },
   });
-  const report = await withProgress(run, common.logger, async () => {
-    await using _ = resumeFile?.autosave(
-      () => run.mark,
-      ({ code, message }) => common.logger.warn({ code }, message),
-    );
-    return await run.run();
-  });
+  sendProgressTo(common.logger);
+  const report = await runResumably(run, resumeFile, common.logger);
   await resumeFile?.remove();
   if ((await hasV2Keys(config, common.logger, new AbortController().signal)) === true) {
     const { code, message } = v2KeysSkippedError();
@@ -81,17 +75,16 @@ export async function checkSource(
   return report;
 }
 
-async function withProgress<T>(run: Check, logger: Logger, work: () => Promise<T>): Promise<T> {
-  const logTimer = setInterval(() => logProgress(run, logger), LOG_EVERY_MS);
-  using _ = new ProgressBar(process.stderr, () => {
-    const { progress } = run;
-    return progress && { index: 0, writes: 0, ...progress };
-  });
-  try {
-    return await work();
-  } finally {
-    clearInterval(logTimer);
-  }
+async function runResumably(
+  run: Check,
+  resumeFile: CheckResumeFile | undefined,
+  logger: Logger,
+): Promise<CheckReport> {
+  await using _ = resumeFile?.autosave(
+    () => run.mark,
+    ({ code, message }) => logger.warn({ code }, message),
+  );
+  return await run.run();
 }
 
 /**
@@ -151,11 +144,4 @@ export function confirmedIndexProbe(
       return undefined;
     }
   };
-}
-
-function logProgress(run: Check, logger: Logger): void {
-  const { progress } = run;
-  if (progress === undefined || process.stderr.isTTY) return;
-  const { step, done, total, seconds } = progress;
-  logger.info({ done, total, seconds: Math.round(seconds) }, step);
 }

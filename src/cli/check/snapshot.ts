@@ -1,5 +1,6 @@
 import { join } from 'node:path';
 import type { ByteString } from '../../base/model/bytes.ts';
+import { startTask } from '../../base/tasks.ts';
 import { temporaryFolder } from '../../base/util/temporary-folder.ts';
 import type { SnapshotContents } from '../../mirror/check/snapshot-check.ts';
 import { loadState } from '../../storage/snapshot/load-state.ts';
@@ -37,13 +38,20 @@ export async function withSnapshot<T>(
   use: (contents: SnapshotContents) => Promise<T>,
 ): Promise<T> {
   await using file = await SnapshotFile.open(path);
-  await file.verify();
+  const { rows } = await file.verify();
   const { index, term } = file.meta;
   await using folder = await temporaryFolder('etcd-syncer-check-', dataDir);
   await using store = await Store.open(join(folder.path, 'state'), clusterId);
   const position = { index, term };
-  const onProgress = (): void => undefined;
-  await loadState(file, store, { position, membership: undefined, onProgress, signal });
+  {
+    using task = startTask('loading the snapshot', 'rows', rows);
+    await loadState(file, store, {
+      position,
+      membership: undefined,
+      onProgress: task.report,
+      signal,
+    });
+  }
   const deletionsAfter = file.meta.revision - DELETION_WINDOW_REVISIONS;
   const deleted = await readDeletions(file, deletionsAfter);
   const deletedAt = (key: ByteString): number | undefined => deleted.get(key);
@@ -56,7 +64,7 @@ async function readDeletions(
   after: number,
 ): Promise<ReadonlyMap<ByteString, number>> {
   const deleted = new Map<ByteString, number>();
-  for await (const batch of file.rows()) {
+  for await (const batch of file.rows('ascending', 'finding recent deletions')) {
     for (const { key, revision, record } of batch) {
       if (revision <= after) continue;
       if (record === undefined) deleted.set(key, revision);

@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { FailbackStatus } from '../../server/status/fields/switchover-status.ts';
 import { describeFailbackStep, hasOutcome } from '../../server/status/text/failback-text.ts';
-import { follow, type Output, type Polling, stepPrinter } from '../service/follow.ts';
+import { follow, type Output, type Polling, StepPrinter } from '../service/follow.ts';
 
 const POLLING: Polling = {
   intervalMs: 200,
@@ -18,14 +18,14 @@ export async function followFailback(
   output: Output = process.stderr,
 ): Promise<FailbackStatus> {
   if (hasOutcome(first)) return first;
-  const show = stepPrinter(output);
-  show(describeFailbackStep(first));
+  using steps = new StepPrinter(output);
+  steps.show(describeFailbackStep(first));
   return await follow(running, POLLING, status => {
     const failback = status?.switchover?.failback;
     if (failback?.started_at !== first.started_at)
       throw new SyncerError('INTERRUPTED', 'etcd-syncer was restarted: see `etcd-syncer status`');
     if (hasOutcome(failback)) return failback;
-    show(describeFailbackStep(failback));
+    steps.show(describeFailbackStep(failback));
     return undefined;
   });
 }

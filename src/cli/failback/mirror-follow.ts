@@ -3,7 +3,8 @@ import { pause } from '../../base/util/pause.ts';
 import { readProgress } from '../../mirror/failback/failback.ts';
 import type { Pair } from '../../mirror/failback/pair.ts';
 import type { Status } from '../../server/status/status.ts';
-import { stepPrinter } from '../service/follow.ts';
+import { StepPrinter } from '../service/follow.ts';
+import { ServiceTasks } from '../terminal/progress.ts';
 
 const POLL_MS = 250;
 /** A service polls the clusters every second. One that has not turned by then never will. */
@@ -24,16 +25,18 @@ export async function followReversal(
   readService: ReadService,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const show = stepPrinter(process.stderr);
+  using steps = new StepPrinter(process.stderr);
+  using tasks = new ServiceTasks();
   const startedMs = performance.now();
   for (;;) {
     const progress = await readProgress(pair).catch((error: unknown) => {
-      show(`waiting for the old source: ${errorText(error)}`);
+      steps.show(`waiting for the old source: ${errorText(error)}`);
       return 'seeding';
     });
     if (progress === 'aborted')
       throw new SyncerError('FAILBACK_FAILED', 'the failback was aborted');
     const status = await readService();
+    tasks.update(status);
     const hasTurned = status?.direction?.source === pair.promoted.clusterId.toString(16);
     if (progress === 'done' && (!hasTurned || status.phase === 'replicating')) return undefined;
     if (status === undefined) return 'no etcd-syncer is running at --http-url';
@@ -43,7 +46,7 @@ export async function followReversal(
       return `the running etcd-syncer ${status.version} has not reversed its direction`;
     if (progress === 'waiting' && waitedMs > START_MS)
       return `the reverse direction has not started: ${status.last_errors.at(-1)?.message ?? status.verdict?.text}`;
-    if (hasTurned) show(describeStep(status));
+    if (hasTurned) steps.show(describeStep(status));
     await pause(POLL_MS, signal);
   }
 }

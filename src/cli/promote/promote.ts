@@ -3,6 +3,7 @@ import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { resolver } from '../../base/net/lookup.ts';
+import { startTask } from '../../base/tasks.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import { configuredHosts } from '../../config/hosts.ts';
 import { configuredSide } from '../../config/load.ts';
@@ -28,6 +29,7 @@ import {
   hasEnded,
   type PromotionRequest,
   type PromotionStatus,
+  shownStep,
   withFlags,
 } from '../../server/promotion/types.ts';
 import { isReversedIn, type Status } from '../../server/status/status.ts';
@@ -302,6 +304,7 @@ async function assessThroughRunning(
   request: PromotionRequest,
 ): Promise<PromotionStatus> {
   const body = promotionBody(request, hasStoredOptions);
+  using _ = startTask('checking that the standby is ready');
   await running.call({ method: 'POST', path: PROMOTE_PATH, body, asOperator: true });
   return await followPromotion(running, request, signal, ({ dry_run }) => !dry_run);
 }
@@ -357,7 +360,7 @@ async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<P
     throw new SyncerError('INTERRUPTED', `the promotion is no longer in progress: ${STATUS_HINT}`);
   }
   if (hasEnded(promotion)) return promotion;
-  const text = `too late to cancel: the promotion continues in the background (${describeStep(promotion.step)}); ${STATUS_HINT}`;
+  const text = `too late to cancel: the promotion continues in the background (${describeStep(shownStep(promotion))}); ${STATUS_HINT}`;
   throw new SyncerError('INTERRUPTED', text);
 }
 

@@ -1,4 +1,5 @@
 import type { Logger } from '../../base/logger.ts';
+import { startTask, type Task } from '../../base/tasks.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatSeconds } from '../../base/util/units.ts';
 import { describeGrace, type LeaseCounts } from '../../clusters/inherited-leases/report.ts';
@@ -6,8 +7,12 @@ import type { PromotionStatus } from '../../server/promotion/types.ts';
 import {
   describeStep,
   describeStepProgress,
+  type ShownStep,
   type StepProgress,
+  shownStep,
 } from '../../server/promotion/types.ts';
+import { formatBar } from '../terminal/progress-bar.ts';
+import { currentTasks } from '../terminal/progress.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { drawLine, type Screen } from '../terminal/screen.ts';
 import { completionText, interimText } from './report.ts';
@@ -29,7 +34,9 @@ const SETTLING_MS = 2_000;
 export class PromotionPrinter implements Disposable {
   readonly #screen: Screen;
   readonly #logger: Logger;
-  #step: PromotionStatus['step'] | undefined;
+  #step: ShownStep | undefined;
+  /** Keeps the log from falling silent during a step that has no figures. */
+  #task: Task | undefined;
   #stepStartedMs = 0;
   #loggedMs = 0;
   #wasOpenToClients: boolean | undefined;
@@ -43,13 +50,18 @@ export class PromotionPrinter implements Disposable {
 
   show(promotion: PromotionStatus | undefined, nowMs = performance.now()): void {
     if (promotion === undefined) return;
-    const { step, complete } = promotion;
+    const { complete } = promotion;
+    const step = shownStep(promotion);
     const isNew = step !== this.#step;
     if (isNew) {
       this.#finishStep(nowMs, step === 'refused' ? '✗' : '✓');
       this.#step = step;
       this.#stepStartedMs = nowMs;
+      this.#task?.[Symbol.dispose]();
+      this.#task = startTask(describeStep(step));
     }
+    if (promotion.progress !== undefined || step === 'settling leases')
+      this.#task?.[Symbol.dispose]();
     const isOpenToClients = complete !== undefined;
     // `complete` is set, to true or false, once clients can switch. Announce that only when it
     // happens during this command, not for a promotion that had finished earlier.
@@ -76,6 +88,7 @@ export class PromotionPrinter implements Disposable {
 
   /** Clears the current line for the next output. */
   [Symbol.dispose](): void {
+    this.#task?.[Symbol.dispose]();
     if (this.#screen.isTTY === true) drawLine(this.#screen, '');
   }
 
@@ -102,12 +115,14 @@ export class PromotionPrinter implements Disposable {
   }
 
   #draw(promotion: PromotionStatus): void {
-    const { step, progress, leases } = promotion;
+    const { progress, leases } = promotion;
+    const step = shownStep(promotion);
     if (step === 'done' || step === 'refused') return;
     const shownProgress = progress ?? (leases === undefined ? undefined : leaseProgress(leases));
     const detail =
       describeGrace(promotion) ?? (shownProgress && describeStepProgress(shownProgress));
-    drawLine(this.#screen, `  ${step}${detail === undefined ? '' : `: ${detail}`}`);
+    const task = detail === undefined ? currentTasks().at(-1) : { step, detail, ...shownProgress };
+    drawLine(this.#screen, task ? formatBar(task, this.#screen) : `  ${step}`);
   }
 
   /** Prints text on its own lines, after clearing any step that is drawn at the cursor. */

@@ -16,9 +16,10 @@ import { RECENT_WRITE_MS } from '../../server/status/fields/old-source-status.ts
 import type { Status } from '../../server/status/status.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { lastWriteLines } from '../failback/report.ts';
-import { stepPrinter } from '../service/follow.ts';
+import { StepPrinter } from '../service/follow.ts';
 import { printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
+import { ServiceTasks } from '../terminal/progress.ts';
 import { runnable } from '../terminal/runnable.ts';
 
 /* `promote --undo`: the dialogue with the operator, which is the same in both modes. */
@@ -107,11 +108,14 @@ export async function followCatchUp(
   readService: ReadService,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const print = stepPrinter(process.stderr);
+  using steps = new StepPrinter(process.stderr);
+  using tasks = new ServiceTasks();
   for (let progressMs = performance.now(); ; await pause(POLL_MS, signal)) {
-    const { phase, verdict } = (await readService()) ?? {};
+    const status = await readService();
+    tasks.update(status);
+    const { phase, verdict } = status ?? {};
     if (phase === 'replicating') return undefined;
-    if (phase === undefined) print(AWAITING_SERVICE);
+    steps.show(status ? 'waiting for the standby to catch up' : AWAITING_SERVICE);
     const isWorking = phase === 'bootstrapping' || phase === 'catching-up';
     if (isWorking && verdict?.state !== 'bad') progressMs = performance.now();
     if (performance.now() - progressMs < MAX_TROUBLE_MS) continue;

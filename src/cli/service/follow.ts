@@ -1,9 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { startTask, type Task } from '../../base/tasks.ts';
 import { printable } from '../../base/util/printable.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { fetchStatus } from '../inspect/status.ts';
+import { ServiceTasks } from '../terminal/progress.ts';
 
 const INTERVAL_GROWTH = 1.02;
 
@@ -32,6 +34,7 @@ export async function follow<Result>(
   { intervalMs, maxIntervalMs = intervalMs, maxOutageMs, outageText, signal }: Polling,
   onPoll: (status: Status | undefined) => Result | undefined | Promise<Result | undefined>,
 ): Promise<Result> {
+  using tasks = new ServiceTasks();
   let respondedMs = performance.now();
   for (let waitMs = intervalMs; ; await sleep(waitMs)) {
     waitMs = Math.min(maxIntervalMs, waitMs * INTERVAL_GROWTH);
@@ -44,16 +47,32 @@ export async function follow<Result>(
       throw new SyncerError('STATUS_UNREACHABLE', outageText(errorText(error)));
     });
     if (status !== undefined) respondedMs = performance.now();
+    tasks.update(status);
     const result = await onPoll(status);
     if (result !== undefined) return result;
   }
 }
 
-/** Returns a function that prints a line, escaped, unless it repeats the previous one. */
-export function stepPrinter(output: Output): (line: string) => void {
-  let shown: string | undefined;
-  return line => {
-    if (line !== shown) output.write(`${printable(line)}\n`);
-    shown = line;
-  };
+/** Prints an operation's steps. The latest is also a task, so that a long one shows its duration. */
+export class StepPrinter implements Disposable {
+  readonly #output: Output;
+  #shown: string | undefined;
+  #task: Task | undefined;
+
+  constructor(output: Output) {
+    this.#output = output;
+  }
+
+  /** Does nothing if the step repeats the previous one. */
+  show(step: string): void {
+    if (step === this.#shown) return;
+    this.#output.write(`${printable(step)}\n`);
+    this.#shown = step;
+    this.#task?.[Symbol.dispose]();
+    this.#task = startTask(step);
+  }
+
+  [Symbol.dispose](): void {
+    this.#task?.[Symbol.dispose]();
+  }
 }

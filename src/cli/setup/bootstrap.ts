@@ -14,7 +14,7 @@ import { addOptions, parseClusterId, parseCount } from '../options/command-optio
 import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
 import { sourceOf } from '../sources.ts';
 import { printResult, stderrLogger, stopOnSignal } from '../terminal/command-io.ts';
-import { ProgressBar } from '../terminal/progress-bar.ts';
+import { sendProgressTo } from '../terminal/progress.ts';
 import { parseMembers } from '../terminal/shell-commands.ts';
 import { logPreflight } from './log-preflight.ts';
 import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
@@ -99,6 +99,7 @@ export function bootstrapCommand(parent: Command): void {
       if (options.standbyOut === undefined) requireEndpoints('dest', config);
       else if (options.snapshot === undefined) requireEndpoints('source', config);
       const logger = stderrLogger(config);
+      sendProgressTo(logger);
       if (options.standbyOut !== undefined) await buildNewStandby(config, options, logger);
       else if (options.snapshot === undefined) await fromSource(config, options, logger);
       else await bootstrapFromFile(config, options, options.snapshot, logger);
@@ -141,7 +142,6 @@ async function bootstrapFromFile(
     dryRun: flags.dryRun === true,
   });
   stopOnSignal(() => bootstrap.stop());
-  using _ = new ProgressBar(process.stderr, () => bootstrap.progress);
   const report = await bootstrap.run();
   // JSON cannot hold a 64-bit ID as a number.
   const clusterId = report.clusterId.toString(16);
@@ -162,7 +162,6 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
   const stopPreflight = new AbortController();
   const preflight = logPreflight(context, stopPreflight.signal);
   stopOnSignal(() => server.stop());
-  using _ = new ProgressBar(process.stderr, () => server.status().bootstrap);
   let caughtUpIndex: number | undefined;
   const timer = setInterval(() => {
     const { phase, positions } = server.status();

@@ -4,7 +4,6 @@ import type { Config } from '../../config/options.ts';
 import { NewStandby, type NewStandbyReport } from '../../mirror/bootstrap/new-standby.ts';
 import { sourceOf } from '../sources.ts';
 import { printResult, stopOnSignal } from '../terminal/command-io.ts';
-import { ProgressBar } from '../terminal/progress-bar.ts';
 import { restoreCommands, runCommandOf, type StandbyMember } from '../terminal/shell-commands.ts';
 
 export interface StandbyFlags {
@@ -38,7 +37,6 @@ export async function buildNewStandby(
     revision: flags.standbyRevision,
   });
   stopOnSignal(() => standby.stop());
-  using _ = new ProgressBar(process.stderr, () => standby.progress);
   const report = await standby.run();
   const restore = restoreCommands(out, flags.initialCluster);
   const run = runCommandOf(flags);

@@ -12,6 +12,7 @@ import { addOptions, settingsOf } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { chosenConfiguration } from '../options/option-help.ts';
 import { createServiceLogger, handleSignals } from '../terminal/daemon.ts';
+import { logProgress } from '../terminal/progress.ts';
 import { logPreflight } from './log-preflight.ts';
 
 const EXAMPLES: Readonly<Record<Configuration, string>> = {
@@ -42,6 +43,7 @@ export function runCommand(parent: Command): void {
       const loaded = settingsOf(options);
       const config = await completeConfig(loaded.config);
       const logger = createServiceLogger(config);
+      using _ = logProgress(logger);
       const context = contextOf(config, logger);
       const mode = modeOf(config);
       const server = new Server(context, mode.create);

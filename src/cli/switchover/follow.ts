@@ -7,7 +7,7 @@ import {
   describeSwitchoverStep,
   ROLLBACK_SUSPENDED,
 } from '../../server/status/text/switchover-text.ts';
-import { follow, type Output, type Polling, stepPrinter } from '../service/follow.ts';
+import { follow, type Output, type Polling, StepPrinter } from '../service/follow.ts';
 import { describeActiveInstance } from '../service/target.ts';
 import type { SwitchoverEnd } from './report.ts';
 
@@ -38,16 +38,18 @@ export async function followSwitchover(
   interrupted: AbortSignal,
   output: Output = process.stderr,
 ): Promise<SwitchoverEnd> {
-  const show = stepPrinter(output);
+  using steps = new StepPrinter(output);
   let hasAborted = false;
   return await follow(running, POLLING, async status => {
-    if (status === undefined) show('etcd-syncer is not responding: waiting for it to restart');
+    if (status === undefined)
+      steps.show('etcd-syncer is not responding: waiting for it to restart');
     else {
       const end = endOf(status, followed);
       if (end !== undefined) return end;
       const active = activeSwitchover(status.switchover);
-      if (active !== undefined) show(describeSwitchoverStep(active));
-      else if (status.switchover?.pending) show('waiting for an instance to finish the switchover');
+      if (active !== undefined) steps.show(describeSwitchoverStep(active));
+      else if (status.switchover?.pending)
+        steps.show('waiting for an instance to finish the switchover');
     }
     if (interrupted.aborted && !hasAborted) {
       if (status?.switchover?.attempt?.step === 'rolling-back')

@@ -3,6 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { createLogger, type Logger } from '../../base/logger.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
 import { type AdminConfig, openRunning, type RunningSyncer } from '../../server/admin-client.ts';
+import { sendProgressTo } from './progress.ts';
 import { runnable } from './runnable.ts';
 
 /* Shared by the short-lived commands: output, signals, and finding the running etcd-syncer. */
@@ -13,12 +14,15 @@ const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
  * Creates a logger that writes to standard error, leaving standard output for the command's result.
  */
 export function stderrLogger(config: Pick<ProgramConfig, 'logLevel' | 'logFormat'>): Logger {
-  return createLogger({
+  const logger = createLogger({
     level: config.logLevel,
     format: config.logFormat,
     destination: process.stderr,
     rewrite: runnable,
   });
+  // Plain lines would defeat a request for JSON or for silence.
+  if (config.logFormat === 'json' || config.logLevel !== 'info') sendProgressTo(logger);
+  return logger;
 }
 
 /** Prints a command's result: `object` with --json, otherwise the human-readable `text`. */

@@ -1,48 +1,74 @@
-import type { Progress } from '../../server/status/fields/phase.ts';
-import { describeProgress } from '../../server/status/fields/phase.ts';
+import { stripVTControlCharacters } from 'node:util';
+import type { TaskStatus } from '../../base/tasks.ts';
+import { printable } from '../../base/util/printable.ts';
 import { drawLine, type Screen } from './screen.ts';
 
-const DRAW_MS = 200;
-const WIDTH = 30;
+const WIDTH = 10;
+const MIN_STEP_LENGTH = 12;
 
 /**
- * Draws a progress bar on a terminal. On any other output it does nothing, because progress is
- * logged instead.
+ * A bar on a terminal's last line. It intercepts all other output to that terminal, to get out of
+ * its way, and stays away while that has left a line unfinished, as a question does.
  */
 export class ProgressBar implements Disposable {
   readonly #screen: Screen;
-  readonly #progress: () => Progress | undefined;
-  readonly #timer: NodeJS.Timeout | undefined;
-  #isDrawn = false;
+  readonly #restores: (() => void)[];
+  #line: 'free' | 'bar' | 'taken' = 'free';
 
-  constructor(screen: Screen, progress: () => Progress | undefined) {
-    this.#screen = screen;
-    this.#progress = progress;
-    if (screen.isTTY === true) this.#timer = setInterval(() => this.#draw(), DRAW_MS);
+  /** @param others further streams that may lead to the same terminal */
+  constructor(screen: Screen, ...others: Screen[]) {
+    this.#screen = {
+      write: screen.write.bind(screen),
+      get columns() {
+        return screen.columns ?? 0;
+      },
+    };
+    this.#restores = [screen, ...others].filter(each => each.isTTY).map(each => this.#watch(each));
   }
 
-  /** Makes room for other output. The bar comes back below it. */
-  erase(): void {
-    if (this.#isDrawn) drawLine(this.#screen, '');
-    this.#isDrawn = false;
+  draw(task: TaskStatus | undefined): void {
+    if (task === undefined) this.#erase();
+    else if (this.#line !== 'taken') {
+      drawLine(this.#screen, formatBar(task, this.#screen));
+      this.#line = 'bar';
+    }
   }
 
   [Symbol.dispose](): void {
-    clearInterval(this.#timer);
-    if (this.#isDrawn) this.#screen.write('\n');
+    this.#erase();
+    for (const restore of this.#restores) restore();
   }
 
-  #draw(): void {
-    const progress = this.#progress();
-    if (progress === undefined) return;
-    this.#isDrawn = true;
-    drawLine(this.#screen, formatBar(progress));
+  #erase(): void {
+    if (this.#line !== 'bar') return;
+    drawLine(this.#screen, '');
+    this.#line = 'free';
+  }
+
+  #watch(stream: Screen): () => void {
+    const { write } = stream;
+    stream.write = (...args) => {
+      this.#erase();
+      const last = stripVTControlCharacters(String(args[0])).at(-1);
+      if (last !== undefined) this.#line = '\r\n'.includes(last) ? 'free' : 'taken';
+      return write.apply(stream, args);
+    };
+    return () => {
+      stream.write = write;
+    };
   }
 }
 
-/** "[######----] comparing 12 of 40, ...". */
-function formatBar(progress: Progress): string {
-  const { done, total } = progress;
-  const filled = total > 0 ? Math.min(WIDTH, Math.round((WIDTH * done) / total)) : 0;
-  return `[${'#'.repeat(filled)}${'-'.repeat(WIDTH - filled)}] ${describeProgress(progress)}`;
+/** "[###-------] comparing: 12 of 40 keys, ...". A narrow terminal loses the end of the step first. */
+export function formatBar(
+  { step, detail, done = 0, total }: Omit<TaskStatus, 'seconds'>,
+  screen: Screen,
+): string {
+  const filled = '#'.repeat(WIDTH).slice(0, (WIDTH * done) / (total ?? 1));
+  const bar = total === undefined ? ' ' : `[${filled.padEnd(WIDTH, '-')}]`;
+  const free = (screen.columns || Number.POSITIVE_INFINITY) - `${bar} : ${detail} `.length;
+  const room = Math.max(MIN_STEP_LENGTH, free);
+  return printable(
+    `${bar} ${step.length > room ? `${step.slice(0, room - 1)}…` : step}: ${detail}`,
+  );
 }

@@ -3,6 +3,7 @@ import bcrypt from 'bcryptjs';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { startTask } from '../../base/tasks.ts';
 import { checkpointKey, encodeCheckpoint, filterHash } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
@@ -19,14 +20,12 @@ import {
   verifySnapshotFile,
 } from '../../download/verified-snapshot.ts';
 import type { IdentifySource } from '../../server/find-cluster-id.ts';
-import type { Progress } from '../../server/status/fields/phase.ts';
 import { closeStorage, openStorage, type Storage } from '../../storage/data-dir/storage.ts';
 import { requireCreatable, writeNewFile } from '../../storage/snapshot/new-file.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { appendTrailer } from '../../storage/snapshot/trailer.ts';
 import { firstRevision } from '../guards/revisions.ts';
 import { newWriterName } from '../guards/roll-call.ts';
-import { BootstrapProgress } from '../pipeline/bootstrap-progress.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
 import { destinationTtl } from '../writer/leases/lease-keeper.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
@@ -82,15 +81,9 @@ interface Written {
 export class NewStandby {
   readonly #options: NewStandbyOptions;
   readonly #abort = new AbortController();
-  readonly #progress: BootstrapProgress;
 
   constructor(options: NewStandbyOptions) {
     this.#options = options;
-    this.#progress = new BootstrapProgress(options.logger);
-  }
-
-  get progress(): Progress | undefined {
-    return this.#progress.current;
   }
 
   /** Stops promptly. `run` then rejects. */
@@ -110,9 +103,7 @@ export class NewStandby {
     const { dataDir, logMaxSize } = config;
     const storage = await openStorage(dataDir, clusterId, logMaxSize, () => undefined);
     try {
-      return await this.#progress.track(async () =>
-        this.#build(clusterId, storage, verified ?? (await this.#download(storage))),
-      );
+      return await this.#build(clusterId, storage, verified ?? (await this.#download(storage)));
     } finally {
       await closeStorage(storage);
     }
@@ -135,13 +126,11 @@ export class NewStandby {
     using client = await sourceCluster(this.#options).connect();
     const sizes = await DatabaseSizes.open(this.#options);
     try {
-      this.#progress.start('saving', 0, 0);
       const file = await saveSnapshot({
         client,
         sizes,
         dir: snapshots.dir,
         policy: transferPolicyOf(this.#options),
-        onProgress: (bytes, total) => this.#progress.report(bytes, 0, total),
         signal: this.#abort.signal,
       });
       return await verifySnapshotFile(file, logger, true);
@@ -203,26 +192,22 @@ export class NewStandby {
   async #write(
     handle: FileHandle,
     path: string,
-    { file, position, rows }: VerifiedSnapshot,
+    { file, rows }: VerifiedSnapshot,
     contents: Pick<StandbyContents, 'filter' | 'auth' | 'checkpoint' | 'revision'>,
   ): Promise<Written> {
     const { leaseTtlFloor } = this.#options.config;
-    let rowsRead = 0;
     // 'known' skips the hash check, which `verifySnapshotFile` has already made.
     await using snapshot = await SnapshotFile.open(file, 'known');
-    this.#progress.start('writing', position.index, rows);
+    using task = startTask("writing the standby's database", 'rows', rows);
     const bytes = await writeStandby(handle, {
       ...contents,
       snapshot,
       ttlOf: ttl => destinationTtl(ttl, leaseTtlFloor),
-      onProgress: done => {
-        rowsRead = done;
-        this.#progress.report(done, 0);
-      },
+      onProgress: task.report,
       signal: this.#abort.signal,
     });
     await appendTrailer(path, handle, bytes);
-    return { bytes, rows: rowsRead };
+    return { bytes, rows: task.done };
   }
 
   async #initialAuth({ meta }: VerifiedSnapshot, filter: KeyFilter): Promise<StandbyAuth> {

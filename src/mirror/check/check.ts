@@ -4,6 +4,7 @@ import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { startBackgroundTask, startTask } from '../../base/tasks.ts';
 import {
   checkpointKey,
   type FoundCheckpoint,
@@ -73,10 +74,12 @@ export interface CheckOptions extends CompareOptions {
   readonly withLeases: boolean;
   readonly withAuth: boolean;
   /**
-   * Count the keys first, so that `progress` has a total. Counting blocks all other requests at the
+   * Count the keys first, so that progress has a total. Counting blocks all other requests at the
    * member.
    */
   readonly withTotal?: boolean;
+  /** True if no operator waits for the result. */
+  readonly isScheduled?: boolean;
   /** Destination users that replication does not touch. */
   readonly keptUsers: readonly string[];
   /** Credentials to try at both clusters. */
@@ -110,14 +113,6 @@ export interface CheckResumePoint {
   readonly first: readonly Difference[];
 }
 
-interface CheckProgress {
-  readonly step: 'checking' | 'checking leases';
-  readonly done: number;
-  /** 0 if unknown. */
-  readonly total: number;
-  readonly seconds: number;
-}
-
 /** One read-only comparison of the destination with the source. */
 export class Check {
   readonly #options: CheckOptions;
@@ -139,10 +134,6 @@ export class Check {
    */
   #resumePointAfterKeys: CheckResumePoint | undefined;
   #nonKeyResults: Partial<NonKeyResults> = {};
-  /** Undefined until the comparison of lease TTLs starts. */
-  #leaseProgress:
-    | { readonly done: number; readonly total: number; readonly sinceMs: number }
-    | undefined;
 
   constructor(options: CheckOptions) {
     this.#options = options;
@@ -150,23 +141,6 @@ export class Check {
     this.#findings = new Findings(options.limit);
     this.#possiblyInFlight = new Findings(options.limit);
     if (options.from !== undefined) this.#findings.restore(options.from);
-  }
-
-  /** Undefined until the first aligned pair is known. */
-  get progress(): CheckProgress | undefined {
-    if (this.#leaseProgress !== undefined) {
-      const { done, total, sinceMs } = this.#leaseProgress;
-      return {
-        step: 'checking leases',
-        done,
-        total,
-        seconds: (performance.now() - sinceMs) / 1_000,
-      };
-    }
-    if (this.#keyCheck === undefined) return undefined;
-    const { compared, total } = this.#keyCheck.progress;
-    const adjustedTotal = total === 0 ? 0 : Math.max(compared, total);
-    return { step: 'checking', done: compared, total: adjustedTotal, seconds: this.#seconds };
   }
 
   /** The resume point for another check, if there is one yet. */
@@ -197,7 +171,7 @@ export class Check {
     this.#ownership = alignment.ownership;
     const keys = this.#createKeyCheck(pairs);
     this.#keyCheck = keys;
-    await keys.run();
+    await this.#checkKeys(keys);
     this.#resumePointAfterKeys = structuredClone(this.mark);
     // Reading users appends entries to the source's raft log, so it comes last.
     if (withLeases) await this.#checkLeases(pairs);
@@ -244,6 +218,15 @@ export class Check {
       isWatched,
       isReplicating: () => pairs.isAdvancing(found?.index ?? 0, { index, revision }),
     };
+  }
+
+  async #checkKeys(keys: KeyCheck): Promise<void> {
+    using task = this.#startTask('checking keys', 'keys');
+    await keys.run(task.report);
+  }
+
+  get #startTask(): typeof startTask {
+    return this.#options.isScheduled ? startBackgroundTask : startTask;
   }
 
   get #seconds(): number {
@@ -341,6 +324,7 @@ export class Check {
   }
 
   async #checkLeases(pairs: Alignment['pairs']): Promise<void> {
+    using task = this.#startTask('checking leases', 'leases');
     const { source, destination, filter, share, seed } = this.#options;
     const scope = new LeaseScope(filter, undefined);
     const options = {
@@ -354,10 +338,7 @@ export class Check {
       seed,
       pace: paceOf(this.#options),
       retryBudget: this.#retryBudget,
-      onProgress: (done: number, total: number) => {
-        const sinceMs = this.#leaseProgress?.sinceMs ?? performance.now();
-        this.#leaseProgress = { done, total, sinceMs };
-      },
+      onProgress: task.report,
     };
     try {
       await this.#recordPersistentDifferences(pairs, async () => {

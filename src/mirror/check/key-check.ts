@@ -64,6 +64,7 @@ export class KeyCheck {
   #foreign = 0;
   #unknown = 0;
   #total = 0;
+  #onProgress: ((compared: number, total: number) => void) | undefined;
 
   constructor(options: KeyCheckOptions) {
     this.#options = options;
@@ -95,7 +96,8 @@ export class KeyCheck {
   }
 
   /** Throws SOURCE_HISTORY_DIVERGED if the source has not reached the checkpoint's revision. */
-  async run(): Promise<void> {
+  async run(onProgress?: (compared: number, total: number) => void): Promise<void> {
+    this.#onProgress = onProgress;
     const { pairs } = this.#options;
     let pair = await pairs.take();
     this.#total = await this.#countAt(pair);
@@ -198,6 +200,7 @@ export class KeyCheck {
     }
     found.push(...(await this.#sampledValues(sampled, pair)));
     this.#compared += rows.length - unknown;
+    this.#onProgress?.(this.#compared, this.#total);
     this.#unknown += unknown;
     this.#values += values + sampled.length;
     this.#foreign += foreign;

@@ -103,6 +103,7 @@ export class ScheduledCheck {
             destination,
             share: config.checkSample / 100,
             seed: run,
+            isScheduled: true,
             maxRate: config.checkMaxRate,
             maxLoad: config.checkMaxLoad / 100,
             isBehind: async () =>

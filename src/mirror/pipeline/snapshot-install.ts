@@ -40,12 +40,11 @@ interface SnapshotInstallOptions {
  */
 export class SnapshotInstall {
   readonly #options: SnapshotInstallOptions;
-  readonly #progress: BootstrapProgress;
+  readonly #progress = new BootstrapProgress();
   #skipped = new SkippedDeletes();
 
   constructor(options: SnapshotInstallOptions) {
     this.#options = options;
-    this.#progress = new BootstrapProgress(options.logger);
   }
 
   /** True if a pending snapshot is ahead of the state. */

@@ -47,6 +47,7 @@ class WaitingPromotion implements Promotion {
   /** The status of an earlier attempt that a source failure interrupted. */
   readonly status: PromotionStatus | undefined;
   readonly cancel: () => boolean;
+  readonly startedMs = performance.now();
   hasEndedRehearsal = false;
 
   constructor(request: PromotionRequest, cancel: () => boolean, interrupted?: PromotionStatus) {
@@ -255,6 +256,7 @@ export class Promoter {
     const confirmedIndex = (): number | undefined => pipeline()?.confirmed;
     const promotion = new MirrorPromotion(this.#context, {
       ...more,
+      startedMs: this.#waiting?.hasEndedRehearsal ? this.#waiting.startedMs : undefined,
       request,
       clusterId,
       keepRehearsal: this.#options.keepRehearsal,

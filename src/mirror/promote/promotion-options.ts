@@ -7,6 +7,8 @@ import type { SourceProbe } from './source-deadline.ts';
 export interface PromotionOptions {
   readonly request: PromotionRequest;
   readonly clusterId: bigint;
+  /** When it was requested, if clients have also waited for the end of a rehearsal. */
+  readonly startedMs?: number | undefined;
   readonly probe: SourceProbe;
   /** The reason why no learner could be added, although the source is up. */
   readonly noLearnerReason?: PromotionIssue | undefined;

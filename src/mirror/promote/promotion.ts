@@ -68,7 +68,7 @@ export class MirrorPromotion {
   readonly #checks: SideChecks;
   readonly #steps: StepTracker;
   readonly #preparation: Preparation;
-  readonly #startedMs = performance.now();
+  readonly #startedMs: number;
   readonly #cancelled = new AbortController();
   /** The checkpoint, once it contains the promotion record (`opening`). */
   #recorded: Checkpoint | undefined;
@@ -93,6 +93,7 @@ export class MirrorPromotion {
     this.#context = context;
     this.#options = options;
     this.request = options.request;
+    this.#startedMs = options.startedMs ?? performance.now();
     this.#checks = new SideChecks(context, this.#retry.bind(this));
     this.#readiness = new PromotionReadiness(context, {
       request: options.request,

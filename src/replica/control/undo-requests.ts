@@ -130,7 +130,7 @@ export class UndoRequests implements UndoApi {
     await this.#begin({ isFailover: true, standbyId }, () => {
       if (waiting.isFinished) throw new SyncerError('PROMOTE_CALLED_OFF', 'it was cancelled');
       // The standby's clients would otherwise keep their watches on data that has gone.
-      waiting.isCancellable = false;
+      waiting.isEndingRehearsal = true;
     });
     if (operations.undo?.steps.undoes === 'promotion')
       await operations.undo.abort('a failover was requested');

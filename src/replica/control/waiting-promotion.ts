@@ -14,7 +14,8 @@ export class WaitingPromotion implements Promotion {
   /** Why the promotion has not started, once it has been waiting for a while. */
   reason: string | undefined;
   readonly startedMs = performance.now();
-  isCancellable = true;
+  /** From then on it cannot be cancelled. */
+  isEndingRehearsal = false;
   #error: SyncerError | undefined;
   #result: Partial<PromotionStatus> | undefined;
 
@@ -31,6 +32,7 @@ export class WaitingPromotion implements Promotion {
     // The positions are required fields. As in mirror mode, cluster ID 0 marks them as unknown.
     return {
       step: error === undefined ? 'asking the source' : 'refused',
+      ...(this.isEndingRehearsal && !this.isFinished && { ends_rehearsal: true }),
       dry_run: this.request.dryRun,
       ...(this.request.rehearsal && { rehearsal: true }),
       cluster_id: '0',
@@ -61,7 +63,7 @@ export class WaitingPromotion implements Promotion {
   }
 
   cancel(): boolean {
-    if (this.isFinished || !this.isCancellable) return false;
+    if (this.isFinished || this.isEndingRehearsal) return false;
     this.refuse(
       new SyncerError('PROMOTE_CALLED_OFF', 'the promotion was cancelled before it started'),
     );

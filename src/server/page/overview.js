@@ -21,8 +21,10 @@ const CONDITIONS = {
 };
 
 /** @param {Status} status */
-export function renderOverview({ overview, restarts = [] }) {
+export function renderOverview({ overview, restarts = [], tasks = [] }) {
   if (overview === undefined) return;
+  byId('tasks-panel').hidden = tasks.length === 0;
+  setChildren('tasks', tasks.map(taskItem));
   byId('restarts-panel').hidden = restarts.length === 0;
   setChildren('restarts', restarts.map(restartItem));
   setChildren('conditions', overview.conditions.map(conditionItem));
@@ -36,6 +38,7 @@ export function renderOverview({ overview, restarts = [] }) {
 
 /** Withdraws what the last response said about the present. */
 export function renderNoResponse() {
+  byId('tasks-panel').hidden = true;
   for (const id of ['primary', 'data']) setRichText(`${id}-detail`, 'At the last response.');
   const detail = 'etcd-syncer is not responding.';
   renderAnswer('failover', { state: 'unknown', text: 'Unknown', detail });
@@ -78,6 +81,13 @@ function memberRow({ name = '', role, state, url = '' }) {
 function renderLink({ state, text, path }) {
   Object.assign(byId('link').dataset, { state: LINK_STATES[state], flow: state });
   setChildren('link', [node('strong', '', text), node('div', 'arrow'), node('small', '', path)]);
+}
+
+/** @param {import('../../base/tasks.ts').TaskStatus} task */
+function taskItem({ step, detail, done = 0, total }) {
+  const bar = document.createElement('progress');
+  if (total !== undefined) bar.value = done / total;
+  return node('label', '', node('strong', '', step), node('span', '', detail), bar);
 }
 
 /** @param {import('../restarts/types.ts').Restart} restart */

@@ -56,7 +56,13 @@ export interface PromotionRequest {
   readonly isPlaceholder?: true;
 }
 
-const STEP_LABELS: Readonly<Partial<Record<PromotionStep, string>>> = {
+export type ShownStep = PromotionStep | 'ending the rehearsal';
+
+export function shownStep({ step, ends_rehearsal }: PromotionStatus): ShownStep {
+  return ends_rehearsal ? 'ending the rehearsal' : step;
+}
+
+const STEP_LABELS: Readonly<Partial<Record<ShownStep, string>>> = {
   'asking the source': 'querying the source',
   measuring: 'measuring the write rate',
   'writing keys once more': 'rewriting keys',
@@ -66,7 +72,7 @@ const STEP_LABELS: Readonly<Partial<Record<PromotionStep, string>>> = {
 };
 
 /** Returns the text to display for a step. The step names themselves are released JSON values. */
-export function describeStep(step: PromotionStep): string {
+export function describeStep(step: ShownStep): string {
   return STEP_LABELS[step] ?? step;
 }
 
@@ -229,6 +235,8 @@ export interface LockKeys {
 export interface PromotionStatus extends PromotionVerdict, LeaseReport {
   readonly step: PromotionStep;
   readonly progress?: StepProgress | undefined;
+  /** Replica mode: present while a failover's first step waits for a rehearsal to be undone. */
+  readonly ends_rehearsal?: true | undefined;
   readonly dry_run: boolean;
   /** Present for a rehearsal and its dry run. */
   readonly rehearsal?: true | undefined;

@@ -1,5 +1,6 @@
 import type { ModeName } from '../../base/model/configuration.ts';
 import type { NameProblem } from '../../base/net/resolver.ts';
+import type { TaskStatus } from '../../base/tasks.ts';
 import type { HistoryStatus } from '../../history/record/status.ts';
 import type { PromotionOptions } from '../promotion/options.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
@@ -208,6 +209,8 @@ export interface Status extends SourceSections {
   readonly old_source?: OldSourceStatus | undefined;
   /** Present while a snapshot is being copied to the destination. */
   readonly bootstrap?: Progress;
+  /** The work that has been running for a second or more, oldest first. Absent if there is none. */
+  readonly tasks?: readonly TaskStatus[];
   /** Present while the phase is `stalled`. */
   readonly stall?: Stall;
   readonly member_lists?: MemberLists | undefined;

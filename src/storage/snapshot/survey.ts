@@ -77,7 +77,7 @@ class Counter {
 
   async keys(file: SnapshotFile, partition: number, partitions: number): Promise<void> {
     const seen = new KeySet(partition, partitions);
-    for await (const batch of file.rows('descending')) {
+    for await (const batch of file.rows('descending', 'counting the keys')) {
       for (const { key, record } of batch) {
         if (seen.add(key) !== 'added' || record === undefined) continue;
         this.#totals.liveKeys += 1;

@@ -1,3 +1,4 @@
+import { describeTask, type TaskStatus } from '../../../base/tasks.ts';
 import { describeRestart, type Restart } from '../../restarts/types.ts';
 import type { Verdict } from '../fields/assessment.ts';
 import type {
@@ -51,6 +52,15 @@ export function formatVerdict(verdict: Verdict, terminal: Terminal): string[] {
     ...wrap(inSeconds(facts), 2, terminal),
     ...wrap(action === undefined ? '' : `What to do: ${action}`, 2, terminal),
   ]);
+}
+
+export function formatTasks(
+  tasks: readonly TaskStatus[] | undefined,
+  terminal: Terminal,
+): string[] {
+  if (tasks === undefined) return [];
+  const lines = tasks.flatMap(each => hang('  - ', 4, wrap(describeTask(each), 4, terminal)));
+  return ['In progress', ...lines];
 }
 
 /** Changes flow from top to bottom. */

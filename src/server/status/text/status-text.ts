@@ -1,7 +1,13 @@
+import { describeTask } from '../../../base/tasks.ts';
 import { formatBytes, formatCount, formatEntries } from '../../../base/util/units.ts';
 import { leaseRows } from '../../../clusters/inherited-leases/report.ts';
 import { describeHistory } from '../../../history/record/status.ts';
-import { describeStep, describeStepProgress, type PromotionStatus } from '../../promotion/types.ts';
+import {
+  describeStep,
+  describeStepProgress,
+  type PromotionStatus,
+  shownStep,
+} from '../../promotion/types.ts';
 import { CONFIRM_CLEANUP, describeAttempts } from '../fields/cleanup-status.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
 import type { HaStatus } from '../fields/ha-status.ts';
@@ -26,6 +32,7 @@ import {
   formatClusters,
   formatConditions,
   formatRestarts,
+  formatTasks,
   formatVerdict,
   inSeconds,
 } from './overview-text.ts';
@@ -56,6 +63,7 @@ export function formatStatus(status: Status, terminal: Terminal = {}, isVerbose 
   return [
     overview ? formatAnswers(overview, terminal) : [],
     verdict ? formatVerdict(verdict, terminal) : [],
+    formatTasks(status.tasks, terminal),
     overview ? formatClusters(overview, terminal) : [],
     formatConditions(conditions, terminal),
     formatRestarts(status.restarts, terminal),
@@ -72,17 +80,15 @@ function reword([name, value]: Row, { overview }: Status): Row {
 }
 
 function mainRows(status: Status): readonly Row[] {
-  const { ha, bootstrap, promotion, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
+  const { ha, promotion, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
   // A dry run or a refusal describes the moment at which it ran.
   const isCurrent = promotion && !promotion.dry_run && promotion.step !== 'refused';
   const isRehearsed = promotion?.rehearsal && promotion.step === 'done';
-  const sending = replica?.members.find(({ snapshot }) => snapshot !== undefined);
   return [
     ['phase', status.overview?.activity ?? status.phase],
     ['direction', status.direction && describeDirection(status.direction)],
     ['instance', ha && describeInstance(ha)],
-    ['bootstrap', bootstrap && describeProgress(bootstrap)],
-    ['snapshot', sending?.snapshot && `to ${sending.id}: ${describeSnapshot(sending.snapshot)}`],
+    ...(status.tasks ? [] : snapshotRows(status)),
     ['promotion', isCurrent && !isRehearsed ? describePromotion(promotion) : undefined],
     ...leaseRows({ lease_grace: status.lease_grace, ...promotion }),
     ...(status.grace_warnings ?? []).map((text): Row => ['warning', text]),
@@ -101,6 +107,15 @@ function mainRows(status: Status): readonly Row[] {
     ['watch', watch && describeWatch(watch)],
     ['zookeeper', zookeeper && describeZooKeeper(zookeeper)],
     ['v2 keys', v2_keys && `NOT replicated; ${v2_keys.writes} writes skipped since start-up`],
+  ];
+}
+
+/** An older process has no tasks, but reports its snapshots. */
+function snapshotRows({ bootstrap, replica }: Status): readonly Row[] {
+  const sending = replica?.members.find(({ snapshot }) => snapshot !== undefined);
+  return [
+    ['bootstrap', bootstrap && describeProgress(bootstrap)],
+    ['snapshot', sending?.snapshot && `to ${sending.id}: ${describeSnapshot(sending.snapshot)}`],
   ];
 }
 
@@ -214,7 +229,9 @@ export function formatStatusLine(status: Status): string {
     status.overview?.activity ?? status.phase,
     status.overview && `failover: ${status.overview.failover.answer}`,
     ...(ha === undefined ? [] : [describeInstance(ha)]),
-    ...(status.bootstrap === undefined ? [] : [describeProgress(status.bootstrap)]),
+    ...(status.tasks?.map(describeTask) ?? [
+      status.bootstrap && describeProgress(status.bootstrap),
+    ]),
     available('lag', `lag ${describeLag(status)}`),
     available('throughput', describeThroughput(status)),
     available('positions.confirmed', `confirmed ${positions.confirmed}`),
@@ -290,8 +307,8 @@ function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus
 }
 
 function describePromotion(promotion: PromotionStatus): string {
-  const { step, progress, ready, hindrances, leases } = promotion;
-  const parts = [describeStep(step)];
+  const { progress, ready, hindrances, leases } = promotion;
+  const parts = [describeStep(shownStep(promotion))];
   if (progress !== undefined) parts.push(describeStepProgress(progress));
   if (!ready) parts.push(...hindrances.map(({ text }) => text));
   if (leases !== undefined && leases.watched > 0) {

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
+import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { pause } from '../../../base/util/pause.ts';
 import { checkpointKey, readCheckpoint } from '../../../checkpoint/checkpoint.ts';
@@ -187,9 +188,11 @@ export class EnsembleCheck {
       const nodes = new Map<ByteString, ExpectedKey>();
       this.#nodesRead = 0;
       this.#sessionLeases.clear();
+      using task = startTask('reading the nodes', 'keys');
       await client.sync();
       await readNodes(client, this.#checkedScope, async (path, node) => {
         this.#nodesRead += 1;
+        task.advance();
         const key = filter.map(path);
         const expected = this.#expectedOf(path, node);
         if (key !== undefined && expected !== undefined && this.#isSelected(path)) {
@@ -242,7 +245,9 @@ export class EnsembleCheck {
       pace: paceOf(this.#options),
       retryBudget: this.#retryBudget,
     });
+    using task = startTask('checking keys', 'keys', nodes.size);
     for await (const page of pages) {
+      task.report(this.#keysCompared);
       for (const [key, { value, lease }] of page) {
         const expected = nodes.get(key);
         nodes.delete(key);
