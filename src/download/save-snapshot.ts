@@ -4,6 +4,7 @@ import { mkdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { startTask } from '../base/tasks.ts';
 import { diskSpaceShortage } from '../base/util/files.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { pause } from '../base/util/pause.ts';
@@ -16,7 +17,6 @@ import { type Choice, GzipProbe, LinkProbe } from './link-probe.ts';
 import { SnapshotStalled, streamSnapshot } from './snapshot-stream.ts';
 import { type TransferSample, transferAbortReason } from './transfer-limit.ts';
 import type { TransferPolicy } from './transfer-policy.ts';
-import { TransferProgress } from './transfer-progress.ts';
 
 const QUOTA_POLL_MS = 1_000;
 /** Chunks arrive 32 KB at a time, and are buffered up to this size for the disk. */
@@ -166,17 +166,16 @@ async function* snapshotChunks(
   { isGzip, newProbe, onlyMeasures }: Method,
   received: { bytes: number },
 ): AsyncGenerator<Uint8Array> {
-  const { limiter, logger } = policy;
+  const { limiter } = policy;
   const probe = newProbe?.();
-  const what = `downloading a snapshot${isGzip ? ' with gzip' : ''}`;
-  const progress = new TransferProgress({ logger, what });
+  using task = startTask(`downloading a snapshot${isGzip ? ' with gzip' : ''}`, 'bytes');
   const stalledMs = stall?.timeoutMs ?? STALLED_MS;
   for await (const chunk of streamSnapshot(client, { isGzip, limiter, stalledMs, signal })) {
     // The first chunk also waits for the member to commit its database.
     const waitedMs = received.bytes === 0 ? 0 : chunk.waitedMs;
     received.bytes += chunk.blob.length;
     const totalBytes = received.bytes + chunk.remainingBytes;
-    progress.report(received.bytes, totalBytes);
+    task.report(received.bytes, totalBytes);
     onProgress?.(received.bytes, totalBytes);
     const choice = probe?.add(chunk.blob, waitedMs, totalBytes);
     if (probe && choice && (onlyMeasures || isGzip !== (choice === 'gzip')))

@@ -106,6 +106,12 @@ test('the page shows the fields specific to each source and to replica mode', as
   const members = [{ id: 'abc', state: 'away', index: 0 }];
   for (const [sections, panel, text, positions] of [
     [{ watch: { comparisons: 0, all_leases: true, auth: false } }, 'source', 'not readable', 6],
+    [
+      { tasks: [{ step: 'hashing', detail: '6 s left', seconds: 6, done: 1, total: 2 }] },
+      'tasks',
+      '6 s left',
+      6,
+    ],
     [{ zookeeper: { way: 'client', ...counts } }, 'source', 'ZooKeeper client', 5],
     [
       { replica: { leading: true, term: 1, index: 1, committed: 1, compared: 0, members } },

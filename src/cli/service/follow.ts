@@ -76,3 +76,12 @@ export class StepPrinter implements Disposable {
     this.#task?.[Symbol.dispose]();
   }
 }
+
+/** Returns a function that prints a line, escaped, unless it repeats the previous one. */
+export function stepPrinter(output: Output): (line: string) => void {
+  let shown: string | undefined;
+  return line => {
+    if (line !== shown) output.write(`${printable(line)}\n`);
+    shown = line;
+  };
+}

@@ -1,5 +1,6 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { compareVersions } from '../../base/model/versions.ts';
+import { startTask, type Task } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { LinkProbe } from '../../download/link-probe.ts';
 import {
@@ -80,31 +81,37 @@ export class GzipShortcut {
    */
   attach(transfer: SnapshotTransfer): GuardedTransfer {
     const { policy, waitForBacklog } = this.#options;
-    const { compression, limiter, logger } = policy;
+    const { compression, limiter } = policy;
     const signal = AbortSignal.any([this.#options.signal, transfer.ended]);
-    const progress = new TransferProgress({ logger, what: "receiving the leader's snapshot" });
+    const progress = new TransferProgress();
+    const startReceiving = (): Task => startTask("receiving the leader's snapshot", 'bytes');
+    let task = startReceiving();
     let probe = new LinkProbe(policy.isLocal);
     let attempts = compression === 'off' ? MAX_ATTEMPTS : 0;
     let isReplaced = false;
     this.#transfer = progress;
     this.#logAbort.abort();
     transfer.ended.addEventListener('abort', () => {
+      task[Symbol.dispose]();
       if (this.#transfer === progress) this.#transfer = undefined;
     });
     transfer.observe(async ({ message, data, bytes, totalBytes, waitedMs }) => {
       const startMs = performance.now();
       await limiter?.take(data.length, transfer.ended);
       progress.report(bytes, totalBytes);
+      task.report(bytes, totalBytes);
       if (attempts === MAX_ATTEMPTS) return;
       const isForced = compression === 'on' && attempts === 0;
       const choice = probe.add(data, waitedMs + performance.now() - startMs, totalBytes);
       if (!isForced && choice !== 'gzip') return;
+      task[Symbol.dispose]();
       try {
         await this.#replacingLog;
         const plainRate = compression === 'on' ? 0 : probe.rate;
         await this.#replace(message, options => saveGzipSnapshot(options, plainRate), signal);
       } catch (error) {
         if (signal.aborted) return;
+        task = startReceiving();
         // The leader's slower transfer would endanger the source even more.
         if (error instanceof SyncerError && error.code === 'SOURCE_SPACE') transfer.abort(error);
         else this.#logFallback(error);

@@ -2,6 +2,7 @@ import { isSourceFailure } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
@@ -270,7 +271,10 @@ export class PromotionReadiness {
       replication.isDrained && (replication.silentMs ?? SOURCE_TIMEOUT_MS) >= SOURCE_TIMEOUT_MS;
     const arrivals = new ArrivalMonitor(replication, performance.now());
     const isMissing = (): boolean => arrivals.hasStalled(replication, target, performance.now());
+    const from = destinationIndex();
+    using task = startTask('writing the backlog', 'entries', target - from);
     while (!hasArrived() && !isSourceGone() && !isMissing() && performance.now() < untilMs) {
+      task.report(destinationIndex() - from);
       this.sample(replication);
       await pause(POLL_MS, signal);
     }

@@ -1,10 +1,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { startTask, type Task } from '../../base/tasks.ts';
 import type { RateLimiter } from '../../base/util/rate-limiter.ts';
-import { TransferProgress } from '../../download/transfer-progress.ts';
 import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { RECEIVING_PREFIX } from '../../storage/snapshot/pending-snapshots.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
@@ -26,7 +25,6 @@ export interface SnapshotSenderOptions {
   readonly headers: () => Record<string, string>;
   /** Shared by the transfers to all members. */
   readonly limiter?: RateLimiter | undefined;
-  readonly logger?: Logger;
   readonly signal: AbortSignal;
 }
 
@@ -56,7 +54,7 @@ export class SnapshotSender {
   #written: Written | undefined;
   /** The calls of `send` that have not returned yet. */
   #sending = 0;
-  readonly #transfers = new Map<bigint, TransferProgress>();
+  readonly #transfers = new Map<bigint, Task>();
 
   /**
    * @param name names the patch or copy. Senders that can run concurrently need different names.
@@ -67,10 +65,10 @@ export class SnapshotSender {
   }
 
   transferTo(member: bigint): Transfer | undefined {
-    const progress = this.#transfers.get(member)?.current;
-    if (progress === undefined) return undefined;
-    const { done, total, seconds, stalled } = progress;
-    const secondsLeft = stalled ? undefined : Math.ceil((seconds * (total - done)) / done);
+    const task = this.#transfers.get(member);
+    if (task === undefined) return undefined;
+    const { done, total, seconds, isStalled } = task;
+    const secondsLeft = isStalled ? undefined : Math.ceil((seconds * (total - done)) / done);
     return { sentBytes: done, totalBytes: total, secondsLeft };
   }
 
@@ -92,16 +90,19 @@ export class SnapshotSender {
   }
 
   async #transfer(written: Written, to: Member, term: number): Promise<void> {
-    const { http, from, headers, limiter, logger, signal } = this.#options;
+    const { http, from, headers, limiter, signal } = this.#options;
     const { members, position, clusterVersion, removed } = written.identity;
     const database = await written.database;
     const { bytes } = database;
     const store = encodeV2Store(members, clusterVersion, removed);
-    const what = `sending a snapshot to standby member ${to.id.toString(16)}`;
-    const progress = new TransferProgress(logger && { logger, what });
+    using task = startTask(
+      `sending a snapshot to standby member ${to.id.toString(16)}`,
+      'bytes',
+      bytes,
+    );
     const onProgress = (sentBytes: number): void => {
-      progress.report(sentBytes, bytes);
-      this.#transfers.set(to.id, progress);
+      task.report(sentBytes);
+      this.#transfers.set(to.id, task);
     };
     const message = { to, from, term, position, members, store, database, limiter, onProgress };
     await sendSnapshot(http, headers(), message, signal);

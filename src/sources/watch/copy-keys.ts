@@ -3,6 +3,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import { sliceToByteString } from '../../base/model/bytes.ts';
 import type { KeyHead, StateReader } from '../../base/model/changes.ts';
 import { type KeyRange, successor } from '../../base/model/ranges.ts';
+import { startTask } from '../../base/tasks.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { encodeKeyValue } from '../../etcd/wire/backend-encode.ts';
 import type { KeySnapshotWriter } from '../../storage/snapshot/key-snapshot-file.ts';
@@ -49,7 +50,12 @@ export interface CopyResult {
  * Throws SOURCE_HISTORY_DIVERGED if the local copy of a key is newer than the source's.
  */
 export async function copyKeys(snapshot: RowSink, options: CopyOptions): Promise<CopyResult> {
-  const copy = new KeyCopy(snapshot, options);
+  using task = startTask("reading the source's keys", 'keys');
+  const onProgress = (keys: number, total: number): void => {
+    task.report(keys, total);
+    options.onProgress(keys, total);
+  };
+  const copy = new KeyCopy(snapshot, { ...options, onProgress });
   for (const range of options.ranges) await copy.run(range);
   return copy;
 }

@@ -33,6 +33,12 @@ describe('the human-readable status', () => {
     action: 'Compact, defragment, then disarm the alarm.',
   } as const;
 
+  test('lists the work in progress', () => {
+    const status = { ...BUSY, tasks: [{ step: 'hashing', detail: '6.0 s so far', seconds: 6 }] };
+    expect(formatStatus(status)).toContain('In progress\n  - hashing: 6.0 s so far');
+    expect(formatStatusLine(status)).toContain('hashing: 6.0 s so far');
+  });
+
   test('starts with the problem and the advice, wrapped to the terminal width', () => {
     const text = formatStatus({ ...BUSY, verdict }, { columns: 60 });
     expect(text.split('\n').slice(0, 6)).toEqual([

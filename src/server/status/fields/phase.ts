@@ -22,21 +22,12 @@ export const PHASES = [
 export type Phase = (typeof PHASES)[number];
 
 /**
- * The progress of a bootstrap, which brings the destination to a snapshot of the source, or of a
- * check, which compares the two clusters. A bootstrap first loads the snapshot into etcd-syncer's
- * local copy of the data, then writes the differences to the destination. With --source=watch, it
- * reads all source keys before that.
+ * The progress of a bootstrap, which brings the destination to a snapshot of the source. It first
+ * loads the snapshot into etcd-syncer's local copy of the data, then writes the differences to the
+ * destination. With --source=watch, it reads all source keys before that.
  */
 export interface Progress {
-  readonly step:
-    | 'reading'
-    | 'loading'
-    | 'replaying'
-    | 'comparing'
-    | 'checking'
-    | 'checking leases'
-    | 'writing'
-    | 'saving';
+  readonly step: 'reading' | 'loading' | 'comparing' | 'saving';
   /** The index of the snapshot. */
   readonly index: number;
   /** Rows read, keys compared, or bytes saved. */
