@@ -1,5 +1,4 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { MAX_SKIPPED_REVISIONS } from '../../src/replica/core/skip-revisions.ts';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { type Build, Program } from '../../test/kit/program.ts';
 import { pidsOf, startSource, WHOLE_LOG } from '../clusters.ts';
@@ -17,6 +16,8 @@ import { putsOnly } from '../workloads.ts';
 
 const SILENT_SECONDS = 15;
 const MIN_SKIPPED_REVISIONS = 1_000;
+/** A short burst's rate is averaged over a poll, so no more than this is required. */
+const BUSY_SKIPPED_REVISIONS = 100_000;
 const SWITCH_NOW = 'Switch clients to the destination now';
 
 interface Failover {
@@ -81,7 +82,7 @@ async function measureFailover(
 
   using copy = new RawClient(replica.readUrl, PipelinedCalls);
   const skipped_revisions = (await copy.put(newMarker(), benchValue(0))) - lastRevision - 1;
-  const unseen = Math.min(MAX_SKIPPED_REVISIONS, rate * SILENT_SECONDS);
+  const unseen = Math.min(BUSY_SKIPPED_REVISIONS, rate * SILENT_SECONDS);
   const { warnings = [] } = (await replica.syncer.status()).promotion ?? {};
   const warning = warnings.map(({ text }) => text).join('; ');
   if (skipped_revisions < Math.max(MIN_SKIPPED_REVISIONS, unseen))

@@ -10,8 +10,8 @@ import { InjectionQueue, withinLimits } from './injections.ts';
 import { LogMap } from './log-map.ts';
 import { PendingReads } from './pending-reads.ts';
 import type { Progress } from './progress.ts';
-import { type KeptWatches, PromotionState } from './promotion-state.ts';
-import { resetIndexAfter } from './skip-revisions.ts';
+import { type KeptWatches, type PendingSkip, PromotionState } from './promotion-state.ts';
+import { afterReset } from './skip-revisions.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
 import type {
   Batch,
@@ -242,6 +242,11 @@ export class Leader {
     return this.#promotion.owed;
   }
 
+  /** See `PromotionRecord`. */
+  get skip(): Readonly<Pick<PromotionState, 'owed' | 'jump' | 'isSkipping' | 'keepsHistory'>> {
+    return this.#promotion;
+  }
+
   get keepsHistory(): boolean {
     return this.#promotion.keepsHistory;
   }
@@ -389,20 +394,21 @@ export class Leader {
     revisionsToSkip = 0,
     kept: KeptWatches = 'none',
     ending: Ending = PROMOTED,
+    jump = 0,
   ): LeaderReady {
-    this.#promotion.requestEnd(revisionsToSkip, kept, ending);
+    this.#promotion.requestEnd(revisionsToSkip, kept, ending, jump);
     this.#requestNextRecord();
     return this.#ready();
   }
 
   /**
-   * Injects the entries that skip revisions. After a crash before they are on disk, the next
-   * process injects them again.
+   * Injects one round of the entries that skip revisions. After a crash before they are on disk, the
+   * next process injects them again.
    */
-  addRevisionSkips(data: readonly Uint8Array[]): LeaderReady {
+  addRevisionSkips(data: readonly Uint8Array[], remainingSkip: PendingSkip): LeaderReady {
     const type = EntryType.Normal;
     if (this.#isLeading && this.#promotion.owed > 0) {
-      this.#injected.push(data.map(each => ({ type, data: each, isRevisionSkip: true })));
+      this.#injected.push(data.map(each => ({ type, data: each, remainingSkip })));
     }
     this.#requestNextRecord();
     return this.#ready();
@@ -733,7 +739,7 @@ export class Leader {
   #reset(): void {
     const term = this.#nextTerm();
     if (term === undefined) return;
-    const base = { index: resetIndexAfter(this.lastIndex), term };
+    const base = { index: afterReset(this.lastIndex, this.#promotion.jump), term };
     this.#promotion.markReset(base.index);
     this.#replaceLog(
       LogMap.afterSnapshot(base, this.#lastMapped),
@@ -749,7 +755,8 @@ export class Leader {
     const term = this.#nextTerm();
     if (term === undefined) return;
     const batch = this.#injected.takeBatch();
-    if (batch.some(({ isRevisionSkip }) => isRevisionSkip)) this.#promotion.owed = 0;
+    const remainingSkip = batch.find(each => each.remainingSkip)?.remainingSkip;
+    if (remainingSkip !== undefined) this.#promotion.markSkipped(remainingSkip);
     const data = batch.map(each => each.data);
     const span = logMap.next(term, data, this.#lastMapped, next.type);
     const source = next.replaces?.first === span.source + 1 ? next.replaces.last : span.source;

@@ -6,6 +6,12 @@ import { type Ending, PROMOTED, rehearsingSince } from './ending.ts';
  */
 export type KeptWatches = 'none' | 'open' | 'all';
 
+/** The revisions that a failover has yet to skip. `PromotionRecord` explains the fields. */
+export interface PendingSkip {
+  readonly owed: number;
+  readonly jump: number;
+}
+
 /**
  * The progress of a promotion in replica mode, stored on disk under these field names as part of
  * the leader's record (../records/leader-record.ts).
@@ -21,6 +27,10 @@ export interface PromotionRecord {
    * before it was lost.
    */
   readonly owed?: number;
+  /** True between two rounds of that skip. The standby's revision is then no longer the source's. */
+  readonly isSkipping?: boolean;
+  /** The revisions that the reset's snapshot skips after those. If present, that snapshot is required. */
+  readonly jump?: number;
   /**
    * True from the start of a failover until the watches that are open at the standby have been
    * cancelled, or it was decided not to. Their clients may have seen writes that are now lost.
@@ -51,6 +61,8 @@ export function endingIn({ ended, rehearsalMs }: PromotionRecord): Ending | unde
 export class PromotionState {
   ended: number | undefined;
   owed: number;
+  isSkipping: boolean;
+  jump: number;
   isResetDue: boolean;
   resetIndex: number | undefined;
   keepsHistory: boolean;
@@ -65,6 +77,8 @@ export class PromotionState {
     const { ended, owed = 0, isResetDue = owed > 0, resetIndex } = record;
     this.ended = ended;
     this.owed = owed;
+    this.isSkipping = record.isSkipping === true;
+    this.jump = record.jump ?? 0;
     this.isResetDue = isResetDue;
     this.resetIndex = resetIndex;
     this.keepsHistory = record.keepsHistory === true;
@@ -76,12 +90,20 @@ export class PromotionState {
     return this.owed > 0 || this.isResetDue;
   }
 
-  requestEnd(owed: number, kept: KeptWatches, ending: Ending): void {
+  requestEnd(owed: number, kept: KeptWatches, ending: Ending, jump: number): void {
     this.ending = ending;
     this.wantsEnd = true;
     this.owed = owed;
+    this.jump = jump;
     this.isResetDue = owed > 0 && kept === 'none';
     this.keepsHistory = kept === 'all';
+  }
+
+  markSkipped({ owed, jump }: PendingSkip): void {
+    this.owed = owed;
+    this.isSkipping = owed > 0;
+    this.jump = jump;
+    this.isResetDue ||= jump > 0;
   }
 
   markReset(index: number): void {
@@ -96,10 +118,12 @@ export class PromotionState {
    */
   record(ended = this.ended): PromotionRecord {
     if (ended === undefined) return {};
-    const { owed, isResetDue, resetIndex, keepsHistory, ending } = this;
+    const { owed, isSkipping, jump, isResetDue, resetIndex, keepsHistory, ending } = this;
     return {
       ended,
       ...(owed > 0 && { owed }),
+      ...(isSkipping && { isSkipping }),
+      ...(jump > 0 && { jump }),
       ...((isResetDue || owed > 0) && { isResetDue }),
       ...(resetIndex !== undefined && { resetIndex }),
       ...(keepsHistory && { keepsHistory }),

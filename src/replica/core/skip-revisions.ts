@@ -4,66 +4,22 @@ import { Writer } from '../../etcd/wire/cursor.ts';
  * In replica mode the standby continues the source's revisions. After a failover, clients may have
  * seen source revisions that were never replicated, and the standby must not reuse those for other
  * writes. It therefore skips an estimated number of revisions, through dummy writes that
- * etcd-syncer appends to its log.
+ * etcd-syncer appends to its log. server/promotion/skip-plan.ts decides how many.
  */
 
-/**
- * The minimum number of revisions to skip. A source that failed without warning may have issued
- * this many that were never replicated.
- */
-export const MIN_SKIPPED_REVISIONS = 1_000;
-/** The maximum number of revisions to skip. Members apply this many in a few seconds. */
-export const MAX_SKIPPED_REVISIONS = 100_000;
-/** The snapshot that cancels the standby's watches skips this many more (seeding/watch-reset.ts). */
-export const RESET_REVISIONS = MAX_SKIPPED_REVISIONS;
+/** A long skip is written in rounds of this many, because the leader keeps its entries in memory. */
+const ROUND_REVISIONS = 100_000;
+/** The snapshot of seeding/watch-reset.ts skips at least this many more. */
+const RESET_REVISIONS = 100_000;
 /**
  * The user for the requests built here, in case auth is enabled. The highest possible auth revision
  * is never rejected as stale.
  */
 const ROOT = { name: 'root', authRevision: Number.MAX_SAFE_INTEGER };
 
-/** An estimate of the revisions that a lost source issued but never replicated. */
-export interface LostRevisions {
-  readonly skipped: number;
-  /**
-   * The part of the estimate above MAX_SKIPPED_REVISIONS. The standby will reuse these revisions.
-   */
-  readonly excess: number;
-}
-
-/**
- * Estimates the revisions that a lost source has issued since etcd-syncer was last caught up: twice
- * its write rate multiplied by that time.
- *
- * @param rate entries per second; undefined if unknown
- * @param silentSeconds the time since etcd-syncer was last known to have all the source's entries
- */
-export function estimateLostRevisions(rate = 0, silentSeconds = 0): LostRevisions {
-  const estimate = Math.max(MIN_SKIPPED_REVISIONS, Math.ceil(2 * rate * (silentSeconds + 1)));
-  return {
-    skipped: Math.min(MAX_SKIPPED_REVISIONS, estimate),
-    excess: Math.max(0, estimate - MAX_SKIPPED_REVISIONS),
-  };
-}
-
-/**
- * An old source that returns takes one revision for each lease that expires there. Its watchers can
- * continue after a failback only if those revisions were skipped too.
- */
-const EXPIRY_REVISIONS = 10_000;
-
-/**
- * Returns what a failover with --skip-compaction skips. It sends no snapshot, so its entries must
- * also pass the revisions of a rehearsal that it has ended.
- */
-export function skipForWatchers(
-  { skipped, excess }: LostRevisions,
-  rehearsed: number,
-): LostRevisions {
-  const needed = Math.max(skipped + excess, rehearsed);
-  // A rehearsal without that option has itself skipped more than MAX_SKIPPED_REVISIONS.
-  const count = Math.min(needed + EXPIRY_REVISIONS, MAX_SKIPPED_REVISIONS + RESET_REVISIONS);
-  return { skipped: count, excess: Math.max(0, needed - count) };
+/** Returns how many of the remaining revisions the next round skips. It leaves no small remainder. */
+export function nextRound(remaining: number): number {
+  return remaining > 2 * ROUND_REVISIONS ? ROUND_REVISIONS : remaining;
 }
 
 /** Returns the key that exists only in skipped revisions. */
@@ -72,11 +28,11 @@ export function skippingKey(checkpointPrefix: string): Uint8Array {
 }
 
 /**
- * Returns the raft index of the snapshot that cancels the watches. It raises the index as far as the
- * revision, because a watch source takes a revision that outruns the index for a restored backup.
+ * Returns the raft index or the revision after the snapshot of seeding/watch-reset.ts. Both rise
+ * equally, because a watch source takes a revision that outruns the index for a restored backup.
  */
-export function resetIndexAfter(lastIndex: number): number {
-  return lastIndex + RESET_REVISIONS;
+export function afterReset(before: number, jump: number): number {
+  return before + Math.max(RESET_REVISIONS, jump);
 }
 
 export interface SourceAlarms {

@@ -1,7 +1,7 @@
 import type { Entry, Message } from '../../etcd/wire/types.ts';
 import type { LogMapRecord, Run } from './log-map.ts';
 import type { Progress } from './progress.ts';
-import type { PromotionRecord } from './promotion-state.ts';
+import type { PendingSkip, PromotionRecord } from './promotion-state.ts';
 
 /*
  * The inputs and outputs of `Leader` (leader.ts), the state machine with which etcd-syncer leads
@@ -39,8 +39,8 @@ export interface LeaderRecord extends PromotionRecord {
 export interface InjectedEntry {
   readonly type: number;
   readonly data: Uint8Array;
-  /** True for the entries that skip revisions during a failover. */
-  readonly isRevisionSkip?: boolean;
+  /** For the entries that skip revisions during a failover: what is left after their round. */
+  readonly remainingSkip?: PendingSkip;
   /** Source entries without effect, in whose place the standby gets this entry. */
   readonly replaces?: SourceRange;
 }

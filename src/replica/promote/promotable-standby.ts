@@ -1,4 +1,4 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
@@ -10,6 +10,13 @@ import { readHeader } from '../../etcd/client/header.ts';
 import { removeLearner } from '../../learner/membership/remove-learner.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { countWrites } from '../../learner/node/late-writes.ts';
+import {
+  estimateLostRevisions,
+  MIN_SKIPPED_REVISIONS,
+  planSkip,
+  type SkipOptions,
+  type SkipPlan,
+} from '../../server/promotion/skip-plan.ts';
 import { hasRecentAttempt } from '../../server/status/fields/cleanup-status.ts';
 import { peerUrl } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
@@ -17,14 +24,13 @@ import { encodePromotionMark } from '../cluster/promotion-mark.ts';
 import { describeUnstarted, unstartedIn } from '../cluster/standby-cluster.ts';
 import { type Ending, PROMOTED, type Rehearsing, rehearsingSince } from '../core/ending.ts';
 import { extendLeases } from '../core/extend-leases.ts';
+import type { PendingSkip } from '../core/promotion-state.ts';
 import type { Problem } from '../core/readiness.ts';
 import {
   clearNoSpace,
-  estimateLostRevisions,
-  type LostRevisions,
+  nextRound,
   putAsRoot,
   type SourceAlarms,
-  skipForWatchers,
   skippingKey,
   skipRevisions,
 } from '../core/skip-revisions.ts';
@@ -34,7 +40,7 @@ import { type PromotionFacts, storePromotionFacts } from '../records/promotion-f
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import { CLIENT_WRITES, type DirectWrite, isClientWrite } from '../session/direct-writes.ts';
-import type { TransferOptions } from '../session/leader-steps.ts';
+import type { SkipRound, TransferOptions } from '../session/leader-steps.ts';
 import type { ReplicaSession } from '../session/session.ts';
 import { Announcement } from './announcement.ts';
 import { isLogComplete } from './failover-blocker.ts';
@@ -46,6 +52,8 @@ import { checkStandbyCompaction } from './standby-compaction.ts';
 import { readRevisionAfter } from './standby-revision.ts';
 
 const FAILURE_CHECK_MS = 250;
+/** Without the standby's size, a skip is as safe, but may take longer. */
+const SIZE_TIMEOUT_MS = 2_000;
 const MARK_POLL_MS = 10;
 
 /**
@@ -189,6 +197,10 @@ export class PromotableStandby implements Promotable {
     return this.#session.watchReset.failure;
   }
 
+  get jump(): number {
+    return this.#session.node.leader.skip.jump;
+  }
+
   get problems(): readonly Problem[] {
     const { readiness, cluster } = this.#session;
     const unstarted = unstartedIn(cluster);
@@ -322,23 +334,24 @@ export class PromotableStandby implements Promotable {
     isSourceLost: boolean,
     signal: AbortSignal,
     { keepWatches = false, skipCompaction = false, rehearsal = false } = {},
-  ): Promise<LostRevisions | undefined> {
+  ): Promise<SkipPlan | undefined> {
     // Only an undo leads without a source.
     const isOffline = !this.isLeading || this.#session.isDisconnected;
     if (isSourceLost && isOffline && !rehearsal) await this.#disconnect();
     const kept = skipCompaction ? 'all' : keepWatches ? 'open' : 'none';
-    let lost = isSourceLost ? await this.#lostRevisions() : undefined;
-    if (lost !== undefined && skipCompaction && !rehearsal)
-      lost = skipForWatchers(lost, await this.#rehearsedRevisions(signal));
-    if (lost !== undefined && (kept !== 'none' || lost.excess > 0))
+    // No failback follows a rehearsal, so it needs no allowance for the old source's watchers.
+    const options = rehearsal ? { keepWatches: kept !== 'none' } : { keepWatches, skipCompaction };
+    const plan = isSourceLost ? await this.#planSkip(options, signal) : undefined;
+    if (plan !== undefined && (kept !== 'none' || plan.excess > 0))
       await this.#announcement.markMisleading();
     await this.#session.node.promotion.end(
-      lost?.skipped ?? 0,
+      plan?.written ?? 0,
       AbortSignal.any([signal, this.#session.ended]),
       kept,
       rehearsal ? rehearsingSince(Date.now()) : PROMOTED,
+      plan?.jump,
     );
-    return lost;
+    return plan;
   }
 
   async transferLeadership(
@@ -373,7 +386,7 @@ export class PromotableStandby implements Promotable {
       await this.#settleMembers(until);
       await node.promotion.skipRevisions(
         () => this.#awaitRevision(until),
-        (revision, count) => this.#skipRevisions(revision, count),
+        revision => this.#buildSkipRound(revision),
         until,
       );
       await node.promotion.resetWatches(until);
@@ -414,7 +427,7 @@ export class PromotableStandby implements Promotable {
 
   async markComplete(): Promise<void> {
     const { watchReset } = this.#session;
-    const openRevision = watchReset.compactedAt ?? this.#skippedTo;
+    const openRevision = watchReset.revision ?? this.#skippedTo;
     if (openRevision !== undefined)
       await storePromotionFacts(this.#context, stored => ({ ...stored, openRevision }));
     await watchReset.clear();
@@ -449,23 +462,34 @@ export class PromotableStandby implements Promotable {
     node.committed(log.lastIndex);
   }
 
-  /**
-   * Estimates the lost revisions from the source's last write rate, or from the stored rate if this
-   * process never reached the source.
-   */
-  async #lostRevisions(): Promise<LostRevisions> {
-    const { rate, msSinceCaughtUp } = this.#session.link.leaderCommit;
-    if (msSinceCaughtUp !== undefined) return estimateLostRevisions(rate, msSinceCaughtUp / 1_000);
-    const { lastCaughtUp } = this.#context.config.dataDir;
-    const sinceMs = (await lastCaughtUp.sinceMs()) ?? 0;
-    return estimateLostRevisions(await lastCaughtUp.rate(), sinceMs / 1_000);
+  async #planSkip(options: SkipOptions, signal: AbortSignal): Promise<SkipPlan> {
+    const { readiness } = this.#session;
+    const lost = await this.#lostRevisions();
+    const plan = planSkip(lost, options, readiness.figures);
+    if (plan.written >= lost || readiness.figures.quotaBytes !== undefined) return plan;
+    await readiness.recheck('majority', withTimeout(signal, SIZE_TIMEOUT_MS)).catch(error => {
+      signal.throwIfAborted();
+      this.#context.logger.warn({ reason: errorText(error) }, "could not read the standby's size");
+    });
+    return planSkip(lost, options, readiness.figures);
   }
 
-  /** Returns how far a rehearsal's clients may be ahead of the standby. */
-  async #rehearsedRevisions(signal: AbortSignal): Promise<number> {
-    const seen = this.#session.options.undo?.()?.seenRevision;
-    if (seen === undefined) return 0;
-    return seen - (await this.#awaitRevision(AbortSignal.any([signal, this.#session.ended])));
+  /** Uses the stored figures where this session has measured none. */
+  async #lostRevisions(): Promise<number> {
+    const { rate, msSinceCaughtUp } = this.#session.link.leaderCommit;
+    const { lastCaughtUp } = this.#context.config.dataDir;
+    const sinceMs = msSinceCaughtUp ?? (await lastCaughtUp.sinceMs()) ?? 0;
+    return estimateLostRevisions(rate || (await lastCaughtUp.rate()), sinceMs / 1_000);
+  }
+
+  /** Extends the recorded skip if it would not pass the revisions that a rehearsal's clients have seen. */
+  #pendingSkip(revision: number): PendingSkip {
+    const { node, options, readiness } = this.#session;
+    const { owed, jump, isSkipping, keepsHistory: skipCompaction } = node.leader.skip;
+    const rehearsed = (options.undo?.()?.seenRevision ?? 0) + MIN_SKIPPED_REVISIONS - revision;
+    if (isSkipping || rehearsed <= owed + jump) return { owed, jump };
+    const plan = planSkip(rehearsed, { skipCompaction }, readiness.figures);
+    return { owed: plan.written, jump: plan.jump };
   }
 
   #awaitRevision(signal: AbortSignal): Promise<number> {
@@ -473,22 +497,30 @@ export class PromotableStandby implements Promotable {
     return retry(() => this.standbyRevision(), { logger, signal, what: 'skip revisions' });
   }
 
-  async #skipRevisions(revision: number, count: number): Promise<readonly Uint8Array[]> {
+  async #buildSkipRound(revision: number): Promise<SkipRound> {
     const { config, logger } = this.#context;
-    this.#revisionAtEnd = revision;
-    await this.#storeCommonRevision(stored => revision - this.#countUncommitted(stored));
-    logger.info({ revision, count }, 'skipping revisions that the source may have issued');
-    const key = skippingKey(config.checkpointPrefix);
-    const { ending, keepsHistory } = this;
-    const isRehearsal = ending?.kind === 'rehearsal';
+    const { ending, skip } = this.#session.node.leader;
+    const { owed, jump } = this.#pendingSkip(revision);
+    if (!skip.isSkipping) {
+      this.#revisionAtEnd = revision;
+      await this.#storeCommonRevision(stored => revision - this.#countUncommitted(stored));
+      logger.info(
+        { revision, count: owed + jump },
+        'skipping revisions that the source may have issued',
+      );
+    }
+    const needsMark = ending?.kind === 'rehearsal' && !skip.isSkipping;
     // The mark takes one revision.
-    const from = revision + Number(isRehearsal);
-    this.#skippedTo = from + count;
-    const marks = isRehearsal ? this.#markRehearsal(ending, revision) : [];
-    return [
-      ...marks,
+    const from = revision + Number(needsMark);
+    this.#skippedTo = from + owed;
+    const count = nextRound(owed);
+    const key = skippingKey(config.checkpointPrefix);
+    const keepsHistory = skip.keepsHistory || count < owed;
+    const entries = [
+      ...(needsMark ? this.#markRehearsal(ending, revision) : []),
       ...skipRevisions({ count, revision: from, key, keepsHistory, ...this.#alarms }),
     ];
+    return { entries, remaining: { owed: owed - count, jump } };
   }
 
   /** Returns the entries that let `promote --standby-only` recognize a rehearsal's data. */

@@ -1,9 +1,9 @@
 import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
+import type { SkipPlan } from '../../server/promotion/skip-plan.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { Ending } from '../core/ending.ts';
 import type { Problem } from '../core/readiness.ts';
-import type { LostRevisions } from '../core/skip-revisions.ts';
 import type { DirectWrite } from '../session/direct-writes.ts';
 import type { PromotedCluster } from './promoted-leases.ts';
 
@@ -71,6 +71,8 @@ export interface Promotable {
   readonly undoNotes?: readonly string[] | undefined;
   /** Why the watches that were open at the standby could not be cancelled during a failover. */
   readonly watchResetFailure: string | undefined;
+  /** See `PromotionRecord`. */
+  readonly jump: number;
   /** The result of the latest readiness check. */
   readonly problems: readonly Problem[];
   /** True once replication has ended with --skip-compaction, in this process or an earlier one. */
@@ -115,13 +117,13 @@ export interface Promotable {
   releaseWrites(): void;
   /**
    * @param isSourceLost true if the source may have issued revisions that were never replicated.
-   *   They will be skipped, and the estimate is returned.
+   *   They will be skipped, and the plan is returned.
    */
   endReplication(
     isSourceLost: boolean,
     signal: AbortSignal,
     options?: Pick<PromotionRequest, 'keepWatches' | 'skipCompaction' | 'rehearsal'>,
-  ): Promise<LostRevisions | undefined>;
+  ): Promise<SkipPlan | undefined>;
   /** Resolves once a real member leads, and the virtual members have been removed. */
   transferLeadership(signal: AbortSignal, hooks?: TransferHooks): Promise<void>;
   /** Warns if the primary record is closed to clients. Never rejects. */

@@ -5,6 +5,7 @@ import { withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
+import type { SkipPlan } from '../../server/promotion/skip-plan.ts';
 import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import type {
   PromotionIssue,
@@ -13,8 +14,8 @@ import type {
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
 import { describeProblem } from '../core/readiness.ts';
-import type { LostRevisions } from '../core/skip-revisions.ts';
 import type { ReplicaPromotionStep } from '../core/steps.ts';
+import { warnAfterReset } from '../seeding/watch-reset.ts';
 import { Drain } from './drain.ts';
 import { FAILOVER_BLOCKERS } from './failover-blocker.ts';
 import type { Promotable } from './promotable.ts';
@@ -71,7 +72,7 @@ export class ReplicaPromotion implements Promotion {
    * the learner; undefined if unknown.
    */
   #missedWrites: number | undefined;
-  #lostRevisions: LostRevisions | undefined;
+  #skipPlan: SkipPlan | undefined;
   /** True if this failover has ended a rehearsal, whose clients may still be connected. */
   #endsRehearsal = false;
   /**
@@ -168,8 +169,9 @@ export class ReplicaPromotion implements Promotion {
   }
 
   get #warnings(): readonly PromotionIssue[] {
-    const { skipped = 0, excess = 0 } = this.#lostRevisions ?? {};
-    const { watchResetFailure, undoNotes = [] } = this.#options.standby;
+    const { written = 0, excess = 0 } = this.#skipPlan ?? {};
+    const { watchResetFailure, jump, undoNotes = [] } = this.#options.standby;
+    const skipped = written + jump;
     const [{ keepsHistory }, { rehearsal }] = [this, this.request];
     const mayLose = !(rehearsal || (this.#drain.isSourceReachable && !this.#drain.hasDirectWrites));
     const texts = [
@@ -179,8 +181,7 @@ export class ReplicaPromotion implements Promotion {
         `the source accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby, so restart the clients that have seen their revisions`,
       excess > 0 &&
         `only ${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
-      watchResetFailure !== undefined &&
-        `could not cancel the watches that were open at the standby (${watchResetFailure}), and they may have seen lost writes: restart the standby's clients, API servers first`,
+      warnAfterReset({ jump, keepsHistory }, watchResetFailure),
       keepsHistory && this.#step !== 'refused' && mayLose && MAY_KEEP_LOST_WRITES,
       keepsHistory && this.#endsRehearsal && RESTART_AFTER_FAILOVER,
       skipped > 0 &&
@@ -192,7 +193,7 @@ export class ReplicaPromotion implements Promotion {
       ...undoNotes,
       ...this.#extraWarnings,
     ];
-    return texts.filter(text => text !== false).map(text => ({ text }));
+    return texts.filter(text => typeof text === 'string').map(text => ({ text }));
   }
 
   /** Cancels the promotion. Returns false if it is past the point of no return or has finished. */
@@ -239,7 +240,7 @@ export class ReplicaPromotion implements Promotion {
         signal.throwIfAborted();
         this.#step = 'ending replication';
         standby.holdWrites();
-        this.#lostRevisions = await this.#endReplication(until);
+        this.#skipPlan = await this.#endReplication(until);
         // Log the warnings now. After a crash, the process that resumes the promotion would not
         // know them.
         for (const { text } of this.#warnings) logger.warn(text);
@@ -282,7 +283,7 @@ export class ReplicaPromotion implements Promotion {
   }
 
   /** A rehearsal takes the steps of a failover. So must any promotion that its clients could miss. */
-  #endReplication(signal: AbortSignal): Promise<LostRevisions | undefined> {
+  #endReplication(signal: AbortSignal): Promise<SkipPlan | undefined> {
     const { standby } = this.#options;
     const {
       rehearsal = false,
@@ -336,7 +337,7 @@ export class ReplicaPromotion implements Promotion {
     const { revisionAtEnd } = standby;
     if (revisionAtEnd === undefined) return;
     this.#revision = revisionAtEnd;
-    const expected = revisionAtEnd + (this.#lostRevisions?.skipped ?? 1);
+    const expected = revisionAtEnd + (this.#skipPlan?.written ?? 1);
     let problem: string;
     try {
       this.#standbyRevision = await standby.standbyRevision();

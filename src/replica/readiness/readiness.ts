@@ -62,6 +62,8 @@ export interface StandbyFigures {
   readonly revision?: number | undefined;
   readonly leases?: number | undefined;
   readonly databaseBytes?: number | undefined;
+  /** The smallest of the members' quotas. */
+  readonly quotaBytes?: number | undefined;
   /** A revision of the source whose entry the standby has applied. */
   readonly sourceRevision?: number | undefined;
 }
@@ -253,10 +255,12 @@ export class Readiness {
     const applying = reports.filter(({ applyFailure }) => applyFailure === undefined);
     const [latest] = applying.toSorted((a, b) => (b.revision ?? 0) - (a.revision ?? 0));
     const { revision, leases, databaseBytes, sourceRevision } = this.#figures;
+    const quotas = reports.flatMap(({ quotaBytes }) => quotaBytes ?? []);
     this.#figures = {
       revision: latest?.revision ?? revision,
       leases: applying.find(report => report.leases !== undefined)?.leases ?? leases,
       databaseBytes: latest?.databaseBytes ?? databaseBytes,
+      quotaBytes: quotas.length > 0 ? Math.min(...quotas) : undefined,
       sourceRevision: (latest && before) ?? sourceRevision,
     };
   }

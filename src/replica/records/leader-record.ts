@@ -47,6 +47,8 @@ const RECORD = z.object({
   term: NATURAL,
   ended: NATURAL.optional(),
   owed: NATURAL.optional(),
+  isSkipping: z.boolean().optional(),
+  jump: NATURAL.optional(),
   resetIndex: NATURAL.optional(),
   keepsHistory: z.boolean().optional(),
   rehearsalMs: NATURAL.optional(),

@@ -8,7 +8,7 @@ import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wir
 import { quorumOf } from '../core/adoption.ts';
 import type { HeldRequests } from '../core/held-requests.ts';
 import { classifyProposal } from '../core/proposal.ts';
-import { resetIndexAfter } from '../core/skip-revisions.ts';
+import { afterReset } from '../core/skip-revisions.ts';
 import { Setback } from './attempts.ts';
 import type { Channel } from './channel.ts';
 import { isMajority } from './members.ts';
@@ -88,15 +88,16 @@ export class InterimLeader implements Disposable {
 
   /**
    * Commits a last entry, and restarts the log with a snapshot. Its index depends on committed
-   * entries alone, so that of any later leader is higher.
+   * entries and `jump` alone, so that of a later leader with the largest jump is higher.
    */
   async restartLog(
     last: Uint8Array,
+    jump: number,
     sendSnapshot: (to: Member, at: Position, members: readonly Member[]) => Promise<void>,
   ): Promise<void> {
     this.#requestBytesLeft = 0;
     const members = await this.channel.survey.ports.listAt(await this.commit([last]));
-    this.#base = { index: resetIndexAfter(this.lastIndex), term: this.term };
+    this.#base = { index: afterReset(this.lastIndex, jump), term: this.term };
     this.#entries = [];
     await this.#atMajority(member => sendSnapshot(member, this.#base, members));
     await this.#awaitApplied();

@@ -1,10 +1,13 @@
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { startTask } from '../../base/tasks.ts';
 import { type TemporaryFolder, temporaryFolder } from '../../base/util/temporary-folder.ts';
 import type { Context } from '../../config/context.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
+import { MAX_JUMP, maxWrittenBump, planStandbyOnlySkip } from '../../server/promotion/skip-plan.ts';
+import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { peerHeaders } from '../../transport/peer-http.ts';
 import { PEER_VERSION } from '../../transport/post-message.ts';
 import {
@@ -17,7 +20,7 @@ import { encodeNoOp } from '../core/adoption.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import {
   clearNoSpace,
-  MAX_SKIPPED_REVISIONS,
+  nextRound,
   putAsRoot,
   skippingKey,
   skipRevisions,
@@ -28,7 +31,7 @@ import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote
 import { readRevisionAfter } from '../promote/standby-revision.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
-import { WatchReset } from '../seeding/watch-reset.ts';
+import { WatchReset, warnAfterReset } from '../seeding/watch-reset.ts';
 import { Setback } from './attempts.ts';
 import type { InterimLeader } from './interim-leader.ts';
 import { namesOf, sourceIn, votersIn } from './members.ts';
@@ -36,10 +39,7 @@ import { namesOf, sourceIn, votersIn } from './members.ts';
 export interface PreparationOptions {
   readonly leader: InterimLeader;
   readonly clientPorts: ClientPortsOptions;
-  readonly revisionsToSkip: number;
-  readonly keepWatches: boolean;
-  /** It implies `keepWatches`. */
-  readonly keepsHistory: boolean;
+  readonly request: PromotionRequest;
   /** Called before each mark is proposed. The first one is the point of no return. */
   readonly onMark: (mark: StandbyOnlyMark) => void;
   readonly warn: (text: string) => void;
@@ -53,6 +53,8 @@ export class StandbyPreparation {
   readonly #context: Context;
   readonly #options: PreparationOptions;
   readonly #leader: InterimLeader;
+  readonly #keepsHistory: boolean;
+  readonly #keepsWatches: boolean;
   #source = 0n;
   #commonRevision = 0;
   #hasLeftWatches = false;
@@ -61,11 +63,13 @@ export class StandbyPreparation {
     this.#context = context;
     this.#options = options;
     this.#leader = options.leader;
+    this.#keepsHistory = options.request.skipCompaction === true;
+    this.#keepsWatches = this.#keepsHistory || options.request.keepWatches === true;
   }
 
   /** See `encodePrimaryTxn`. */
   get mayMislead(): boolean {
-    return this.#options.keepWatches || this.#hasLeftWatches;
+    return this.#keepsWatches || this.#hasLeftWatches;
   }
 
   /** Returns a member that has the whole log. */
@@ -93,8 +97,7 @@ export class StandbyPreparation {
       );
     const roles = { primary: ports.clusterId, standby: this.#source };
     const epoch = nextStandbyEpoch(this.#context, this.#options.clientPorts, roles);
-    await this.#skipRevisions(revision);
-    await this.#resetWatches(mark?.step === 'resetting');
+    await this.#skipAndReset(revision, mark?.step === 'resetting');
     const record = { ...roles, epoch: await epoch, cause: 'promotion' } as const;
     const txn = encodePrimaryTxn(
       this.#context.config.checkpointPrefix,
@@ -106,31 +109,50 @@ export class StandbyPreparation {
     return await leader.commit([txnAsRoot(txn, this.#requestId()), this.#encodeMark('releasing')]);
   }
 
-  async #skipRevisions(from: number): Promise<void> {
-    const { revisionsToSkip, keepsHistory, warn } = this.#options;
+  async #skipAndReset(from: number, wasResetBegun: boolean): Promise<void> {
+    const { request, warn } = this.#options;
+    const base = this.#commonRevision || from;
+    const { written, jump } = planStandbyOnlySkip(base, request);
     let revision = await this.#writeKey([]);
     if (revision === from) revision = await this.#writeKey(await this.#findNoSpaceAlarms());
-    if (revision === from)
-      return warn(
+    const isWritable = revision > from;
+    if (isWritable) revision = await this.#writeSkips(revision, base + written);
+    else
+      warn(
         'the standby rejects writes, so no revisions were skipped: check `etcdctl alarm list`, disarm the alarms, and restart all clients that cache revisions',
       );
+    const target = base + written + jump;
+    const remaining = jump > 0 ? Math.max(0, target - revision) : 0;
+    const failure = await this.#resetWatches(wasResetBegun, remaining);
+    // An explicit --bump-revision is reached even without the snapshot.
+    const mayWrite =
+      isWritable && request.bumpMargin && request.bumpMargin <= maxWrittenBump(request);
+    const writesRest = failure !== undefined && remaining > 0 && mayWrite;
+    if (writesRest) await this.#writeSkips(revision, target);
+    const plan = { jump: writesRest ? 0 : remaining, keepsHistory: this.#keepsHistory };
+    const warning = warnAfterReset(plan, failure);
+    if (warning !== undefined) warn(warning);
+  }
+
+  /** Returns the revision afterwards. */
+  async #writeSkips(from: number, target: number): Promise<number> {
+    using task = startTask('skipping revisions', 'revisions', Math.max(2, target - from));
     const key = skippingKey(this.#context.config.checkpointPrefix);
-    const target = (this.#commonRevision || from) + revisionsToSkip;
+    const options = {
+      key,
+      keepsHistory: this.#keepsHistory,
+      sourceMembers: [],
+      requestId: this.#requestId,
+    };
+    let revision = from;
     // At least once, because an earlier attempt may have ended before its compaction.
     do {
-      const count = Math.min(MAX_SKIPPED_REVISIONS, Math.max(2, target - revision));
-      await this.#leader.commit(
-        skipRevisions({
-          count,
-          revision,
-          key,
-          keepsHistory,
-          sourceMembers: [],
-          requestId: this.#requestId,
-        }),
-      );
+      const count = nextRound(Math.max(2, target - revision));
+      await this.#leader.commit(skipRevisions({ count, revision, ...options }));
       revision += count;
+      task.advance(count);
     } while (revision < target);
+    return revision;
   }
 
   /** Returns the revision afterwards, which an alarm keeps from rising. */
@@ -166,54 +188,56 @@ export class StandbyPreparation {
     }
   }
 
-  /** @param wasBegun true if an earlier attempt may have sent its snapshot */
-  async #resetWatches(wasBegun: boolean): Promise<void> {
-    const { keepWatches, warn } = this.#options;
+  /**
+   * Returns the reason if a snapshot was needed and could not be saved.
+   *
+   * @param wasBegun true if an earlier attempt may have sent its snapshot
+   */
+  async #resetWatches(wasBegun: boolean, jump: number): Promise<string | undefined> {
+    const { warn } = this.#options;
     const { channel, followers } = this.#leader;
     // A member that alone has installed that snapshot can only rejoin through a later one.
     const absent = channel.survey.real.filter(member => !followers.includes(member));
     const isRequired = wasBegun && absent.length > 0;
     // So may that of an instance's promotion, but its mark does not tell.
     const isAdvised = this.#commonRevision === 0 && absent.length > 0;
-    if (keepWatches && !(isRequired || isAdvised)) return;
-    const { isSent, failure } = await this.#sendSnapshot();
+    const mustOvertake = isRequired || isAdvised;
+    if (this.#keepsWatches && jump === 0 && !mustOvertake) return undefined;
+    const { isSent, failure } = await this.#sendSnapshot(mustOvertake ? MAX_JUMP : jump);
     this.#hasLeftWatches = failure !== undefined;
     if (isRequired && !isSent) {
       const text = `an interrupted attempt may have sent a snapshot to ${namesOf(absent)}, and no newer one could be made (${failure ?? 'it has just returned'}): start that member or fix the cause, and run the same command again`;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);
     }
-    if (keepWatches && isSent)
+    if (this.#keepsWatches && mustOvertake && isSent)
       warn(
-        `an interrupted promotion may have sent a snapshot to ${namesOf(absent)}, so the others needed one too, which cancels all watches: restart the clients that do not list again, proxies first`,
+        `an interrupted promotion may have sent a snapshot to ${namesOf(absent)}, so the others needed one too, which can cancel watches: restart the clients that do not list again, proxies first`,
       );
     if (isAdvised && !isSent)
       warn(
         `an interrupted promotion may have sent a snapshot to ${namesOf(absent)}: replace that member instead of starting it`,
       );
-    if (failure !== undefined)
-      warn(
-        `could not cancel the watches that were open at the standby (${failure}), and they may have seen lost writes: restart the standby's clients, API servers first`,
-      );
+    return failure;
   }
 
-  /** Sends none if no member has a watch. */
-  async #sendSnapshot(): Promise<{ isSent: boolean; failure: string | undefined }> {
+  /** Sends none if no member has a watch, and `jump` is 0. */
+  async #sendSnapshot(jump: number): Promise<{ isSent: boolean; failure: string | undefined }> {
     const leader = this.#leader;
     await using folder = await createSnapshotFolder(this.#context.config).catch(error => ({
       failure: errorText(error),
       [Symbol.dispose]: () => undefined,
     }));
     if ('failure' in folder) return { isSent: false, failure: folder.failure };
-    const reset = this.#createReset(folder.path);
+    const reset = this.#createReset(folder.path, jump);
     const isSent = await reset.prepare(leader.lastIndex, leader.signal);
     if (isSent)
-      await leader.restartLog(this.#encodeMark('resetting'), (to, at, members) =>
+      await leader.restartLog(this.#encodeMark('resetting'), jump, (to, at, members) =>
         reset.send(to, at, leader.term, members),
       );
     return { isSent, failure: reset.failure };
   }
 
-  #createReset(dir: string): WatchReset {
+  #createReset(dir: string, jump: number): WatchReset {
     const { channel, signal } = this.#leader;
     const { http, clusterId } = channel.survey.ports;
     const from = channel.self.id;
@@ -225,6 +249,7 @@ export class StandbyPreparation {
       dir,
       sender: new SnapshotSender({ dir, http, from, headers, signal }, 'watch-reset'),
       clusterVersion: () => PEER_VERSION,
+      plan: () => ({ jump, keepsHistory: this.#keepsHistory }),
     });
   }
 

@@ -9,6 +9,12 @@ import { remainingGrace, suggestGrace } from '../../clusters/inherited-leases/gr
 import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
+import {
+  MAX_JUMP,
+  MIN_SKIPPED_REVISIONS,
+  maxWrittenBump,
+  planStandbyOnlySkip,
+} from '../../server/promotion/skip-plan.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import {
@@ -19,7 +25,6 @@ import {
 import { describeUnstarted } from '../cluster/standby-cluster.ts';
 import { hasUndoMark } from '../cluster/undo-mark.ts';
 import { HeldRequests } from '../core/held-requests.ts';
-import { MAX_SKIPPED_REVISIONS, MIN_SKIPPED_REVISIONS } from '../core/skip-revisions.ts';
 import { STATES } from '../core/state-table.ts';
 import type { ReplicaPromotionStep } from '../core/steps.ts';
 import { isStandbyLog } from '../core/terms.ts';
@@ -43,10 +48,6 @@ import { deferToOwnService, warnOfRunningInstance } from './running-instance.ts'
 import { findListener, hasLeader, type Survey, settle, surveyCluster } from './survey.ts';
 import { takeLead } from './take-lead.ts';
 
-/** The limit for --bump-revision. The members need minutes to skip this many. */
-const MAX_BUMP = 10_000_000;
-/** The limit with --skip-compaction, where each takes about 100 bytes of the quota. */
-const MAX_UNCOMPACTED_BUMP = 1_000_000;
 const WRITE_BATCH_BYTES = 32 * 1024;
 const IF_REVERSED =
   'If a switchover or failback has made the other cluster the standby, name that one with --standby-peers';
@@ -69,7 +70,6 @@ export class ReplicaStandbyPromotion {
   readonly #context: Context;
   readonly #request: PromotionRequest;
   readonly #options: StandbyOnlyOptions;
-  readonly #revisionsToSkip: number;
   readonly #startedMs = performance.now();
   readonly #cancellation = new AbortController();
   readonly #writes = new HeldRequests<Entry>();
@@ -90,6 +90,7 @@ export class ReplicaStandbyPromotion {
   #isReleasing = false;
   /** False once this process is known to have written an open primary record. */
   #mayBeClosed = true;
+  #skipsRevisions = false;
   #compaction: Promise<readonly string[]> | undefined;
   #surprisedMs: number | undefined;
   #ledSinceMs: number | undefined;
@@ -101,13 +102,13 @@ export class ReplicaStandbyPromotion {
     this.#options = options;
     this.#context = context;
     this.#request = request;
-    this.#revisionsToSkip = request.bumpMargin || MAX_SKIPPED_REVISIONS;
-    const maxBump = request.skipCompaction ? MAX_UNCOMPACTED_BUMP : MAX_BUMP;
+    const bump = request.bumpMargin || MIN_SKIPPED_REVISIONS;
+    const maxBump = request.keepWatches ? maxWrittenBump(request) : MAX_JUMP;
     const problem = [
       context.config.standbyPeers.length + context.config.destEndpoints.length === 0 &&
         "set --standby-peers to a member's peer URL, or --dest-endpoints",
       request.check && '--check is not supported with --mode=replica',
-      (this.#revisionsToSkip < MIN_SKIPPED_REVISIONS || this.#revisionsToSkip > maxBump) &&
+      (bump < MIN_SKIPPED_REVISIONS || bump > maxBump) &&
         `--bump-revision must be between ${MIN_SKIPPED_REVISIONS} and ${maxBump}`,
     ].find(Boolean);
     if (problem) throw new SyncerError('CONFIG_INVALID', problem);
@@ -124,7 +125,9 @@ export class ReplicaStandbyPromotion {
       client_urls: this.#survey?.real.flatMap(({ clientUrls }) => clientUrls),
       ready: true,
       hindrances: [],
-      warnings: [...this.#warnings].concat(this.#alternative ?? []).map(text => ({ text })),
+      warnings: [...this.#describeSkip(revision), ...this.#warnings]
+        .concat(this.#alternative ?? [])
+        .map(text => ({ text })),
       source_answers: false,
       // The standby does not know the source's positions.
       ...{ received: 0, committed: 0, confirmed: 0, unapplied: 0 },
@@ -277,9 +280,7 @@ export class ReplicaStandbyPromotion {
     const preparation = new StandbyPreparation(this.#context, {
       leader,
       clientPorts,
-      revisionsToSkip: this.#revisionsToSkip,
-      keepWatches: this.#keepsWatches,
-      keepsHistory: this.#request.skipCompaction === true,
+      request: this.#request,
       onMark: mark => {
         this.#mark = mark;
         this.#hasPrepared = mark.step === 'releasing';
@@ -418,11 +419,17 @@ export class ReplicaStandbyPromotion {
     }
   }
 
+  #describeSkip(revision: number): readonly string[] {
+    if (!this.#skipsRevisions || this.#step === 'refused') return [];
+    const { written, jump } = planStandbyOnlySkip(revision, this.#request);
+    return [
+      `the standby cannot tell how far behind it was, or whether the source still runs. ${formatCount(written + jump)} revisions are skipped${jump > 0 ? ' with a snapshot' : ''} (--bump-revision): if the source may have issued more, restart all clients that cache revisions`,
+    ];
+  }
+
   #warnOfUnknowns({ real, responding, unstarted }: Survey): void {
     const silent = real.filter(member => !responding.includes(member));
-    this.#warnings.add(
-      `the standby cannot tell how far behind it was, or whether the source still runs. ${formatCount(this.#revisionsToSkip)} revisions are skipped (--bump-revision): if the source may have issued more, restart all clients that cache revisions`,
-    );
+    this.#skipsRevisions = true;
     for (const text of suggestGrace(this.#request)) this.#warnings.add(text);
     if (unstarted !== undefined) this.#warnings.add(describeUnstarted(unstarted));
     if (silent.length > 0)

@@ -1,15 +1,17 @@
 import { open } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import type { ByteString } from '../../base/model/bytes.ts';
+import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { diskSpaceShortage, requireFreeSpace } from '../../base/util/files.ts';
 import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import type { WrittenDatabase } from '../../etcd/bbolt/patched-database.ts';
+import { writeKeyValue } from '../../etcd/wire/backend-encode.ts';
 import { encodeMemberJson } from '../../etcd/wire/conf-change.ts';
+import { Writer } from '../../etcd/wire/cursor.ts';
 import type { PendingSnapshot } from '../../storage/snapshot/pending-snapshots.ts';
-import { BucketName, encodeRevision } from '../../storage/snapshot/schema.ts';
+import { BucketName, encodeRevision, writeRowKey } from '../../storage/snapshot/schema.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 
 /**
@@ -35,6 +37,8 @@ export interface StandbyIdentity {
    * compaction deletes their rows.
    */
   readonly compactedAt?: number;
+  /** Raises the revision without a compaction. The key exists in exactly the skipped revisions. */
+  readonly skipTo?: { readonly revision: number; readonly key: Uint8Array };
 }
 
 /**
@@ -51,7 +55,9 @@ export async function writeStandbyDatabase(
   await using snapshot = await SnapshotFile.open(file, 'known');
   const tree = keyPages ?? (await snapshot.keyPages(signal));
   const fitsCopy = (await diskSpaceShortage(dirname(path), snapshot.meta.bytes)) === undefined;
-  const isPatch = tree.isRegular && (tree.density >= MIN_PATCH_DENSITY || !fitsCopy);
+  const added = skippingRows(snapshot.meta.revision + 1, identity);
+  const isPatch =
+    added.length === 0 && tree.isRegular && (tree.density >= MIN_PATCH_DENSITY || !fitsCopy);
   if (!isPatch) await requireFreeSpace(dirname(path), snapshot.meta.bytes);
   await using handle = await open(path, 'w', 0o600);
   const kept = isPatch ? { name: BucketName.Key, tree } : undefined;
@@ -68,7 +74,7 @@ export async function writeStandbyDatabase(
     const replacement = changed.get(name);
     await database.bucket(
       name,
-      replacement === undefined ? rowsOf(snapshot, name, signal) : [replacement],
+      replacement === undefined ? rowsOf(snapshot, name, added, signal) : [replacement],
     );
   }
   return { path, bytes: await database.end(), base: kept && { path: file, tree } };
@@ -77,12 +83,33 @@ export async function writeStandbyDatabase(
 async function* rowsOf(
   snapshot: SnapshotFile,
   name: ByteString,
+  addedKeys: readonly Element[],
   signal: AbortSignal,
 ): AsyncGenerator<readonly Element[]> {
   for await (const leaf of snapshot.leaves(name)) {
     signal.throwIfAborted();
     yield Array.from({ length: leaf.count }, (_, i) => elementAt(leaf, i));
   }
+  if (name === BucketName.Key) yield addedKeys;
+}
+
+/** etcd continues from the revision of the last row, and accepts gaps between rows (mvcc, store.restore). */
+function skippingRows(first: number, { skipTo }: StandbyIdentity): readonly Element[] {
+  if (skipTo === undefined) return [];
+  const put = {
+    createRevision: first,
+    modRevision: first,
+    version: 1,
+    lease: 0n,
+    value: EMPTY_BYTES,
+  };
+  const row = (revision: number, record?: typeof put): Element => {
+    const rowKey = new Writer();
+    writeRowKey(rowKey, revision, 0, record === undefined);
+    const value = writeKeyValue(new Writer(), toByteString(skipTo.key), record);
+    return elementOf(rowKey.finish(), value.finish());
+  };
+  return [row(first, put), row(skipTo.revision)];
 }
 
 function elementAt(leaf: Page, index: number): Element {

@@ -4,13 +4,15 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { requireFreeSpace, syncDirectory } from '../../base/util/files.ts';
+import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { CANCELS_IDLE_WATCHES } from '../../server/promotion/skip-plan.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { isOwnLearner } from '../cluster/standby-cluster.ts';
-import { RESET_REVISIONS } from '../core/skip-revisions.ts';
+import { afterReset, skippingKey } from '../core/skip-revisions.ts';
 import { readMetricAfter } from '../peer/applied-metrics.ts';
 import {
   type ClientPort,
@@ -27,6 +29,12 @@ const STALLED_MS = 10_000;
 const REHEARSAL_RESERVE_BYTES = 8 * 1024 ** 2;
 const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 
+/** See `PromotionRecord`. */
+interface ResetPlan {
+  readonly jump: number;
+  readonly keepsHistory: boolean;
+}
+
 export interface WatchResetOptions {
   readonly clientPorts: () => ClientPortsOptions;
   /** Where the standby's snapshot is kept until the promotion is complete. */
@@ -35,8 +43,20 @@ export interface WatchResetOptions {
   readonly dir: string;
   readonly sender: SnapshotSender;
   readonly clusterVersion: () => string;
-  /** A revision that a rehearsal's clients may know. The snapshot is then always sent, above it. */
+  readonly plan: () => ResetPlan;
+  /** A revision that a rehearsal's clients may know. The snapshot's is above it. */
   readonly seenRevision?: (() => number | undefined) | undefined;
+}
+
+/** Returns a warning if the snapshot, or its failure, leaves clients in need of a restart. */
+export function warnAfterReset(
+  { jump, keepsHistory }: ResetPlan,
+  failure: string | undefined,
+): string | undefined {
+  if (failure === undefined) return jump > 0 && keepsHistory ? CANCELS_IDLE_WATCHES : undefined;
+  return jump > 0
+    ? `could not save the snapshot that skips another ${formatCount(jump)} revisions (${failure}): restart all clients that watch or cache revisions, API servers first`
+    : `could not cancel the watches that were open at the standby (${failure}), and they may have seen lost writes: restart the standby's clients, API servers first`;
 }
 
 /**
@@ -46,12 +66,15 @@ export interface WatchResetOptions {
  * A compaction cancels only lagging watches. But a member that installs a snapshot checks all its
  * watches against the snapshot's compacted revision (etcd mvcc, watchableStore.Restore). So the
  * members are sent their own database, marked as compacted at a higher revision.
+ *
+ * The same snapshot skips revisions that are too many for entries. With --skip-compaction it does
+ * only that, and is not marked as compacted.
  */
 export class WatchReset {
   readonly #context: Context;
   readonly #options: WatchResetOptions;
   #failure: string | undefined;
-  #compactedAt: number | undefined;
+  #revision: number | undefined;
 
   constructor(context: Context, options: WatchResetOptions) {
     this.#context = context;
@@ -64,12 +87,13 @@ export class WatchReset {
   }
 
   /** The standby's revision after the snapshot; undefined unless this process has sent one. */
-  get compactedAt(): number | undefined {
-    return this.#compactedAt;
+  get revision(): number | undefined {
+    return this.#revision;
   }
 
   /**
-   * Saves a snapshot of the standby, unless no member has a watch. Returns true once it is on disk.
+   * Saves a snapshot of the standby, unless no member has a watch and no jump is planned.
+   * Returns true once it is on disk.
    * A failure must not stop a failover, so it is only recorded in `failure`.
    * @param index the standby's last entry: the compaction that ends the skipping of revisions
    *   (skip-revisions.ts). No write may follow it until the snapshot is installed, or the snapshot
@@ -79,6 +103,7 @@ export class WatchReset {
     const { logger } = this.#context;
     const clientPorts = this.#options.clientPorts();
     const { members } = clientPorts;
+    const { jump } = this.#options.plan();
     try {
       using ports = new ClientPorts(this.#context, clientPorts);
       const byMember = await ports.find();
@@ -87,9 +112,10 @@ export class WatchReset {
       );
       // Under a CORRUPT alarm, the members have rejected the entries that raise the revision. The
       // snapshot raises it anyway, so it is needed even without watches.
-      const isIdle = watchers.every(count => count === 0) && !this.#options.seenRevision?.();
+      const isIdle = watchers.every(count => count === 0) && jump === 0;
       if (isIdle && !(await hasCorruptAlarm(byMember.flat()).catch(() => false))) return false;
-      logger.info({ watchers }, 'saving a snapshot of the standby to cancel its open watches');
+      const purpose = jump > 0 ? 'skip revisions' : 'cancel its open watches';
+      logger.info({ watchers }, `saving a snapshot of the standby to ${purpose}`);
       const current = byMember.filter((_, i) => watchers[i] !== undefined).flat();
       if (current.length === 0 && byMember.flat().length > 0) {
         throw new SyncerError(
@@ -107,7 +133,7 @@ export class WatchReset {
     }
   }
 
-  /** Sends the saved snapshot to a member. `resetIndexAfter` gives the position's index. */
+  /** Sends the saved snapshot to a member. `afterReset` gives the position's index. */
   async send(
     to: Member,
     position: Position,
@@ -117,14 +143,18 @@ export class WatchReset {
     const { file, sender, clusterVersion } = this.#options;
     await using snapshot = await SnapshotFile.open(file, 'known');
     const { membership, revision } = snapshot.meta;
-    this.#compactedAt = Math.max(revision, this.#options.seenRevision?.() ?? 0) + RESET_REVISIONS;
+    const { jump, keepsHistory } = this.#options.plan();
+    this.#revision = afterReset(Math.max(revision, this.#options.seenRevision?.() ?? 0), jump);
+    const key = skippingKey(this.#context.config.checkpointPrefix);
     const identity = {
       // A forced switchover may have left etcd-syncer's learner.
       members: (members ?? [...membership.members.values()]).filter(each => !isOwnLearner(each)),
       removed: [...membership.removed],
       clusterVersion: membership.clusterVersion || clusterVersion(),
       position,
-      compactedAt: this.#compactedAt,
+      ...(keepsHistory
+        ? { skipTo: { revision: this.#revision, key } }
+        : { compactedAt: this.#revision }),
     };
     await sender.send({ file }, identity, to, term);
   }

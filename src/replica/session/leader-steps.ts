@@ -1,12 +1,13 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { startTask } from '../../base/tasks.ts';
 import type { Condition } from '../../base/util/condition.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { encodeNoOp } from '../core/adoption.ts';
 import type { Ending } from '../core/ending.ts';
 import type { Leader } from '../core/leader.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
-import type { KeptWatches } from '../core/promotion-state.ts';
+import type { KeptWatches, PendingSkip } from '../core/promotion-state.ts';
 import { leadershipOf } from '../core/terms.ts';
 import type { LeaderReady } from '../core/types.ts';
 import type { SnapshotSupply } from '../seeding/snapshot-supply.ts';
@@ -29,6 +30,11 @@ export interface TransferOptions {
   readonly additions?: () => readonly Uint8Array[];
   /** Overrides STRAGGLER_MS. */
   readonly stragglerMs?: number;
+}
+
+export interface SkipRound {
+  readonly entries: readonly Uint8Array[];
+  readonly remaining: PendingSkip;
 }
 
 /** The node that drives the leader. */
@@ -69,14 +75,16 @@ export class LeaderSteps {
    *
    * @param revisionsToSkip how many revisions `skipRevisions` must skip before those writes
    * @param kept also binds a later process
+   * @param jump how many more `resetWatches` must skip
    */
   async end(
     revisionsToSkip: number,
     signal: AbortSignal,
     kept: KeptWatches = 'none',
     ending?: Ending,
+    jump = 0,
   ): Promise<void> {
-    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip, kept, ending));
+    this.#host.handleReady(this.#leader.endReplication(revisionsToSkip, kept, ending, jump));
     await this.#host.stepped.until(() => this.#leader.hasEndedReplication, { signal });
   }
 
@@ -103,14 +111,18 @@ export class LeaderSteps {
    */
   async skipRevisions(
     readRevision: () => Promise<number>,
-    buildEntries: (revision: number, count: number) => Promise<readonly Uint8Array[]>,
+    buildRound: (revision: number) => Promise<SkipRound>,
     signal: AbortSignal,
   ): Promise<void> {
+    if (this.#leader.revisionsToSkip === 0) return;
+    using task = startTask('skipping revisions', 'revisions', this.#leader.revisionsToSkip);
+    let first: number | undefined;
     while (this.#leader.revisionsToSkip > 0 && !this.#host.isTransferringLeadership()) {
       await this.#waitUntilCaughtUp(signal);
-      const { revisionsToSkip } = this.#leader;
-      if (revisionsToSkip === 0) return;
+      if (this.#leader.revisionsToSkip === 0) return;
       const revision = await readRevision();
+      first ??= revision;
+      task.report(revision - first, revision - first + this.#leader.revisionsToSkip);
       // Another instance may have skipped revisions meanwhile. If so, this entry cannot be committed.
       await this.#oncePerLeadership(
         () => this.#host.handleReady(this.#leader.add([encodeNoOp(this.#options.requestId())])),
@@ -118,12 +130,12 @@ export class LeaderSteps {
         0,
       );
       if (this.#host.isTransferringLeadership()) break;
-      const entries = await buildEntries(revision, revisionsToSkip);
-      this.#host.handleReady(this.#leader.addRevisionSkips(entries));
+      const { entries, remaining } = await buildRound(revision);
+      this.#host.handleReady(this.#leader.addRevisionSkips(entries, remaining));
     }
     if (this.#leader.revisionsToSkip === 0) return;
     const text =
-      'the standby got another leader before this instance had skipped any revisions: unless another promotion skipped them, restart all clients that cache revisions';
+      'the standby got another leader before this instance had skipped all revisions: unless another promotion skipped them, restart all clients that cache revisions';
     this.#options.logger.warn(text);
   }
 

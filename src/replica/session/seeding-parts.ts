@@ -6,7 +6,7 @@ import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { Seeder, type SeederOptions } from '../seeding/seeder.ts';
 import type { SiteLocator } from '../seeding/site-locator.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
-import { WatchReset } from '../seeding/watch-reset.ts';
+import { WatchReset, type WatchResetOptions } from '../seeding/watch-reset.ts';
 
 interface SeedingOptions
   extends Omit<SeederOptions, 'sender' | 'policy' | 'standbyPolicy' | 'logger'> {
@@ -17,6 +17,7 @@ interface SeedingOptions
   readonly serverVersion: () => string | undefined;
   readonly clientPorts: () => ClientPortsOptions;
   readonly seenRevision: () => number | undefined;
+  readonly plan: WatchResetOptions['plan'];
 }
 
 interface SeedingParts {
@@ -49,6 +50,7 @@ export function createSeedingParts(context: RunContext, options: SeedingOptions)
       sender: new SnapshotSender(sending, 'watch-reset'),
       clusterVersion,
       seenRevision: options.seenRevision,
+      plan: options.plan,
     }),
   };
 }

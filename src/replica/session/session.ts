@@ -185,6 +185,7 @@ export class ReplicaSession {
       serverVersion: () => this.standby.versions.serverVersion,
       clientPorts: () => this.clientPorts,
       seenRevision: () => options.undo?.()?.seenRevision,
+      plan: () => this.node.leader.skip,
       signal,
     });
     this.seeder = seeder;

@@ -236,13 +236,14 @@ export class StandbyNode {
   /**
    * True while the source is lost and the members are deliberately left without a leader, so that
    * their clients see the same outage as at the source's own followers. During a failover,
-   * heartbeats resume once revisions have been skipped, or earlier if a member lags.
+   * heartbeats resume once the first revisions have been skipped, or earlier if a member lags.
    */
   get isWithholdingHeartbeats(): boolean {
-    const { hasEndedReplication, revisionsToSkip, areAllCaughtUp } = this.leader;
+    const { hasEndedReplication, skip, areAllCaughtUp } = this.leader;
     // While a promotion waits for a lagging member, the others must not campaign: without pre-vote,
     // that would depose the leader.
-    const needsLeader = hasEndedReplication && (revisionsToSkip === 0 || !areAllCaughtUp);
+    const needsLeader =
+      hasEndedReplication && (skip.owed === 0 || skip.isSkipping || !areAllCaughtUp);
     return !needsLeader && this.#options.isSourceLost();
   }
 

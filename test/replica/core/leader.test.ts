@@ -282,17 +282,38 @@ test('pending revisions are still skipped when the process is killed after repli
   instance.take(instance.leader.endReplication(1_000));
   instance.write();
   expect(instance.leader.hasEndedReplication).toBe(true);
-  instance.take(instance.leader.addRevisionSkips([Uint8Array.of(INJECTED_MARK)]));
+  instance.take(
+    instance.leader.addRevisionSkips([Uint8Array.of(INJECTED_MARK)], { owed: 0, jump: 0 }),
+  );
   // The process dies before the record reaches the disk.
   standby.instances = [];
   const next = standby.start(directory);
   expect(next.leader.revisionsToSkip).toBe(1_000);
   standby.runRounds(next, 60);
   expect(next.leader.areAllCaughtUp).toBe(true);
-  next.take(next.leader.addRevisionSkips([Uint8Array.of(INJECTED_MARK)]));
+  next.take(next.leader.addRevisionSkips([Uint8Array.of(INJECTED_MARK)], { owed: 0, jump: 0 }));
   standby.runRounds(next, 5);
   expect(next.leader.revisionsToSkip).toBe(0);
   expect(directory.record?.owed).toBeUndefined();
+});
+
+test('a skip continues with its next round after a kill, and its jump raises the index', () => {
+  const { standby, life: instance, directory } = settled();
+  const [entries, jump] = [[Uint8Array.of(INJECTED_MARK)], 7_000_000];
+  instance.take(instance.leader.endReplication(300_000, 'all', undefined, jump));
+  instance.write();
+  instance.take(instance.leader.addRevisionSkips(entries, { owed: 200_000, jump }));
+  standby.runRounds(instance, 5);
+  standby.instances = [];
+  const next = standby.start(directory);
+  expect(next.leader.skip).toMatchObject({ owed: 200_000, jump, isSkipping: true });
+  standby.runRounds(next, 60);
+  next.take(next.leader.addRevisionSkips(entries, { owed: 0, jump }));
+  standby.runRounds(next, 5);
+  const { lastIndex } = next.leader;
+  next.take(next.leader.decideReset(true));
+  next.write();
+  expect(directory.record).toMatchObject({ resetIndex: lastIndex + jump, jump });
 });
 
 describe('after a failover, the log restarts with a snapshot of the standby', () => {
@@ -300,7 +321,9 @@ describe('after a failover, the log restarts with a snapshot of the standby', ()
     const { standby, life: instance, directory } = settled();
     instance.take(instance.leader.endReplication(1_000));
     instance.write();
-    instance.take(instance.leader.addRevisionSkips([Uint8Array.of(INJECTED_MARK)]));
+    instance.take(
+      instance.leader.addRevisionSkips([Uint8Array.of(INJECTED_MARK)], { owed: 0, jump: 0 }),
+    );
     standby.runRounds(instance, 5);
     return { standby, life: instance, directory };
   }

@@ -1,11 +1,9 @@
 import { expect, test } from 'vitest';
 import { decodePayload } from '../../../src/etcd/wire/internal-raft-request.ts';
-import { estimateLostRevisions, skipRevisions } from '../../../src/replica/core/skip-revisions.ts';
+import { nextRound, skipRevisions } from '../../../src/replica/core/skip-revisions.ts';
 
-test('skips twice as many revisions as the source may have issued, within bounds', () => {
-  expect(estimateLostRevisions()).toEqual({ skipped: 1_000, excess: 0 });
-  expect(estimateLostRevisions(200, 9)).toEqual({ skipped: 4_000, excess: 0 });
-  expect(estimateLostRevisions(100, 599)).toEqual({ skipped: 100_000, excess: 20_000 });
+test('no round is too short for a put and a delete', () => {
+  expect([1_000, 100_001, 200_001].map(nextRound)).toEqual([1_000, 100_001, 100_000]);
 });
 
 test('each request consumes one revision, and the last one compacts the history', () => {

@@ -31,21 +31,23 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
     cluster: { virtual: [{ id: 1n, peerUrls: ['http://127.0.0.1:2391'] }] },
     hashes: { highestRevision: async () => 20 },
     node: {
-      leader: { isLeading },
+      leader: { isLeading, skip: { owed: 1_000, jump: 0 } },
       committed: nothing,
       promotion: {
         end: nothing,
         commitFirst: nothing,
         skipRevisions: async (
           read: () => Promise<number>,
-          skip: (revision: number, count: number) => Promise<unknown>,
-        ) => skip(await read(), 1),
+          skip: (revision: number) => Promise<unknown>,
+        ) => skip(await read()),
         resetWatches: nothing,
         transferLeadership: async () => removal.abort(),
       },
     },
     members: { cluster: { real: [] } },
     watchReset: {},
+    options: {},
+    readiness: { figures: {} },
     ended: signal,
   };
   const removal = new AbortController();

@@ -1,6 +1,6 @@
 // @module-tag nightly
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
@@ -172,4 +172,84 @@ test.concurrent('a promotion right after a restart does not mistake a live sourc
   await command.exited();
   expect(command.stdout).toContain('no writes were lost');
   expect(await pair.ctl(['get', 'meanwhile', '--print-value-only'])).toBe('1\n');
+});
+
+/** Restarts etcd-syncer as if a source with 1,000 writes per second had been lost that long ago. */
+async function loseBusySource(pair: ReplicaPair, seconds: number): Promise<void> {
+  await Promise.all([pair.syncer.kill(), pair.source.members[0]?.stop('SIGKILL')]);
+  const file = join(pair.syncer.dataDir, 'source-level');
+  const lostAt = new Date(Date.now() - 1_000 * seconds);
+  writeFileSync(file, '1000');
+  utimesSync(file, lostAt, lostAt);
+  pair.syncer.start();
+  await pair.syncer.until(({ replica }) => replica !== undefined);
+}
+
+async function revisionOf(pair: ReplicaPair): Promise<number> {
+  return JSON.parse(await pair.ctl(['get', 'a', '-w=json'])).header.revision;
+}
+
+/** Returns the first key that a watch from `start_revision` delivers, or "compacted". */
+async function resumeWatch({ members }: ReplicaPair, start_revision: number): Promise<string> {
+  const client = new Etcd3({ hosts: members.map(({ clientUrl }) => clientUrl) });
+  try {
+    const stream = await client.watchClient.watch();
+    stream.write({ create_request: { key: Buffer.from('b'), start_revision } });
+    return await new Promise((resolve, reject) => {
+      stream.on('error', reject);
+      stream.on('data', ({ canceled, events: [event] }) => {
+        if (canceled || event) resolve(String(event?.kv.key ?? 'compacted'));
+      });
+    });
+  } finally {
+    client.close();
+  }
+}
+
+test.each([
+  { flags: [], watch: 'compacted' },
+  { flags: ['--skip-compaction'], watch: 'b' },
+])('a snapshot skips an hour of a busy source: $flags', async ({ flags, watch }) => {
+  await using pair = await startReplicating(1);
+  await loseBusySource(pair, 3_600);
+  expect(await failOver(pair, ...flags)).not.toContain('restart all clients');
+  await expectServing(pair);
+  await pair.members[0]?.stop('SIGKILL');
+  pair.members[0]?.start();
+  await expectServing(pair);
+  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+  expect(await resumeWatch(pair, 3_600_000)).toBe(watch);
+});
+
+test('entries skip minutes of a busy source, although etcd-syncer is killed between rounds', async () => {
+  await using pair = await startReplicating(1);
+  await loseBusySource(pair, 110);
+  const read = (name: string) => readFileSync(join(pair.syncer.dataDir, name), 'utf8');
+  const promoting = failOver(pair, '--skip-compaction');
+  await until(() => read('standby.json').includes('isSkipping'), 'the first round');
+  await pair.syncer.kill();
+  pair.syncer.start();
+  await promoting;
+  await expectServing(pair);
+  expect(pair.syncer.output).not.toContain('saving a snapshot of the standby');
+  expect(await revisionOf(pair)).toBeGreaterThan(220_000);
+  expect(JSON.parse(read('standby-promotion.json')).commonRevision).toBeLessThanOrEqual(2);
+});
+
+test('--standby-only skips an hour of a busy source without a compaction', async () => {
+  await using pair = await startReplicating(1);
+  await pair.syncer.kill();
+  await using command = new Program([
+    ...['promote', '--accept-loss', '--standby-only', '--mode=replica', '--skip-compaction'],
+    ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`],
+  ]);
+  await command.exited();
+  expect(command.stdout + command.stderr).toContain(
+    '7,200,000 revisions are skipped with a snapshot',
+  );
+  await pair.ctl(['put', 'b', '2']);
+  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+  expect(await resumeWatch(pair, 3_600_000)).toBe('b');
+  // A failback recognizes the skipped revisions by this key.
+  expect(await pair.ctl(['get', '__etcd_syncer__/revision', '--rev=3600000'])).not.toBe('');
 });

@@ -53,7 +53,8 @@ class CaughtUpStandby implements Promotable {
   readonly isMajorityCaughtUp = true;
   readonly areAllCaughtUp = true;
   hasEndedReplication = false;
-  lost = { skipped: 1_000, excess: 0 };
+  jump = 0;
+  lost = { written: 1_000, jump: 0, excess: 0 };
   readonly endedAt = 50;
   readonly done: string[] = [];
   readonly isLeading: boolean;
@@ -107,7 +108,7 @@ class CaughtUpStandby implements Promotable {
     this.done.push(isSourceLost ? 'end without a source' : 'end');
     this.hasEndedReplication = true;
     if (isSourceLost) this.revisionAtEnd = this.revision;
-    if (isSourceLost && !this.isCorrupt) this.revision += this.lost.skipped;
+    if (isSourceLost && !this.isCorrupt) this.revision += this.lost.written;
     return isSourceLost ? this.lost : undefined;
   }
 
@@ -214,7 +215,7 @@ test('promotes a standby that has no leader yet because the source died first', 
 test('warns if the source may have issued more revisions than are skipped', async () => {
   expect((await promote(new CaughtUpStandby(0), true)).warnings).toEqual([]);
   const standby = new CaughtUpStandby(0);
-  standby.lost = { skipped: 100_000, excess: 20_000 };
+  standby.lost = { written: 100_000, jump: 0, excess: 20_000 };
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringContaining('issued 120,000') }]);
 });
@@ -245,6 +246,12 @@ test('warns if watches could not be cancelled', async () => {
   const standby = Object.assign(new CaughtUpStandby(0), { watchResetFailure: 'permission denied' });
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringMatching(/permission denied.*restart/) }]);
+});
+
+test('warns if the snapshot that skips revisions has failed', async () => {
+  const standby = Object.assign(new CaughtUpStandby(0), { watchResetFailure: 'full', jump: 7e6 });
+  const { warnings } = await promote(standby, true);
+  expect(warnings).toEqual([{ text: expect.stringMatching(/7,000,000.*restart all clients/) }]);
 });
 
 const writtenAgo = (seconds: number): DirectWrite => {

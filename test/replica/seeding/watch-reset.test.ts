@@ -47,6 +47,7 @@ test.each([
     dir: '',
     sender: {} as SnapshotSender,
     clusterVersion: () => '3.5.0',
+    plan: () => ({ jump: 0, keepsHistory: false }),
   });
   expect(await reset.prepare(7, new AbortController().signal)).toBe(false);
   expect(lines[0]).toMatchObject({ member: 'a', reason: expect.stringContaining(reason) });

@@ -2,7 +2,7 @@ import { inspect } from 'node:util';
 import { SyncerError, toSyncerError } from '../../../src/base/errors/errors.ts';
 import type { Context } from '../../../src/config/context.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
-import { MIN_SKIPPED_REVISIONS } from '../../../src/replica/core/skip-revisions.ts';
+import { MIN_SKIPPED_REVISIONS } from '../../../src/server/promotion/skip-plan.ts';
 import { releaseSource } from '../../../src/replica/recovery/release.ts';
 import { ReplicaStandbyPromotion } from '../../../src/replica/recovery/standby-promotion.ts';
 import { FINISH_REQUEST } from '../../../src/server/promotion/queue.ts';
