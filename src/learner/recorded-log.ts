@@ -18,7 +18,7 @@ export function recordedLog(context: Context, storage: Storage, clusterId: bigin
     using client = await sourceCluster(context).connect({ clusterId });
     const { dbSize } = await client.status();
     if (toNumber(dbSize) > maxBytes) {
-      const text = `the source's database has ${formatBytes(toNumber(dbSize))}, but --log-max-size and the free disk space allow for ${formatBytes(Math.max(0, maxBytes))}`;
+      const text = `the source's database has ${formatBytes(toNumber(dbSize))}, but the free disk space allows for ${formatBytes(Math.max(0, maxBytes))}`;
       throw new Error(text);
     }
     const sizes = await DatabaseSizes.open(context);

@@ -50,9 +50,11 @@ test.each<[string, TimelineFolder[], Partial<Usage>, string | undefined]>([
   ],
   ['unless that was rolled back', [timeline([0], 991), switched(990)], {}, 'useless'],
   ['an ended timeline needs a base', [timeline([], 990), timeline([995], 1_000)], {}, 'useless'],
-  ['the limit shortens the history', [timeline([950, 990], 1_000)], { bytes: 1_001 }, 'limit'],
-  ['the only part may overrun it', [timeline([950], 1_000)], { bytes: 2_000 }, undefined],
-  ['but not without end', [timeline([950], 1_000)], { bytes: 2_001 }, 'limit'],
+  ['the limit shortens the history', [timeline([950, 990], 1_000)], { bytes: 1_201 }, 'limit'],
+  ['four bases come on top', [timeline([950, 960, 970, 980], 1_000)], { bytes: 1_400 }, undefined],
+  ['a fifth does not', [timeline([950, 960, 970, 980, 990], 1_000)], { bytes: 1_401 }, 'limit'],
+  ['the only part may overrun it', [timeline([950], 1_000)], { bytes: 2_100 }, undefined],
+  ['but not without end', [timeline([950], 1_000)], { bytes: 2_101 }, 'limit'],
   [
     'replication gets the disk',
     [timeline([950], 1_000)],
@@ -82,6 +84,18 @@ test.each<[string, TimelineFolder[], Partial<Usage>, string | undefined]>([
     nowMs: 1_000,
   };
   expect(nextRemoval({ ...roomy, ...usage }, LIMITS)?.reason).toBe(reason);
+});
+
+test.each([[[0]], [[0, 5]]])('bases at %j stay even if each exceeds the limit', bases => {
+  const usage = {
+    timelines: [timeline(bases, 9)],
+    bytes: 100 * bases.length + 10,
+    freeBytes: 2 ** 40,
+    snapshotBytes: 0,
+    lacksRoom: false,
+    nowMs: 9,
+  };
+  expect(nextRemoval(usage, { ...LIMITS, maxBytes: 10 })).toBeUndefined();
 });
 
 test("replication's own snapshot may use the reserve", () => {

@@ -28,7 +28,7 @@ export const PROGRAM_OPTIONS = {
     default: '0',
     placeholder: '<duration>',
     plausibleSeconds: { min: 3_600, unit: 'h' },
-    help: "keep the source's writes for this long, such as 24h, for `history`, `undo` and `restore`; uses up to --log-max-size in addition to the log; 0 keeps none",
+    help: "keep the source's writes for this long, such as 24h, for `history`, `undo` and `restore`; uses up to --log-max-size and four snapshots in addition to the log; 0 keeps none",
     commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.learner,
     refusedIn: { watch: NEEDS_RAFT_LOG, zookeeper: NEEDS_RAFT_LOG },

@@ -166,10 +166,10 @@ export class BaseMaker {
     freeBytes: number,
     signal: AbortSignal,
   ): Promise<void> {
-    const { root, maxBytes, logger } = this.#options;
+    const { root, logger } = this.#options;
     logger.info('downloading a snapshot of the source as a base for the history');
     await tap.beginPart(signal);
-    const room = Math.min(maxBytes, (freeBytes - reserveBytes(0)) / COPIES_ON_DISK);
+    const room = (freeBytes - reserveBytes(0)) / COPIES_ON_DISK;
     const file = await tap.source.download(pathOf.work(root), room, signal);
     if (tap.dir === dir)
       await this.#run({ kind: 'import', root, dir, file, timeMs: Date.now() }, signal);

@@ -21,6 +21,7 @@ import {
   nextRemoval,
   type Removal,
   reserveBytes,
+  sizeLimit,
   sizeOf,
   type Usage,
 } from '../store/retention.ts';
@@ -76,11 +77,12 @@ export class HistoryRecorder {
   /** undefined until the files have been listed, or that has failed. */
   get status(): HistoryStatus | undefined {
     if (this.#usage === undefined && this.#failure === undefined) return undefined;
+    const timelines = this.#usage?.timelines ?? [];
     return {
       retention_seconds: this.#options.retentionMs / 1_000,
       bytes: this.#usage?.bytes ?? 0,
-      limit_bytes: this.#options.maxBytes,
-      windows: windowsOf(this.#usage?.timelines ?? []),
+      limit_bytes: sizeLimit(timelines, this.#options.maxBytes),
+      windows: windowsOf(timelines),
       problem: this.#problem,
     };
   }

@@ -10,6 +10,9 @@ const RESERVE_BYTES = 768 * 1024 ** 2;
 /** A part covers at most this share of the retention period, and of the size limit. */
 const PART_OF_PERIOD = 1 / 2;
 const PART_OF_LIMIT = 1 / 4;
+/** The most that the history holds, just before its oldest part expires. */
+export const KEPT_PERIODS = 1 + PART_OF_PERIOD;
+export const KEPT_BASES = KEPT_PERIODS / PART_OF_PERIOD + 1;
 /** The only part may exceed the limit by this factor while its successor is being made. */
 const MAX_OVERRUN = 2;
 /** Deleting a history below this share of the free space would not help replication. */
@@ -43,7 +46,16 @@ export function reserveBytes(databaseBytes: number): number {
 }
 
 export function databaseBytes(timelines: readonly TimelineFolder[]): number {
-  return timelines.flatMap(({ bases, received }) => [...bases, ...received]).at(-1)?.bytes ?? 0;
+  return snapshotsOf(timelines).at(-1)?.bytes ?? 0;
+}
+
+/** The bases that a full period needs come on top, so that a large database cannot displace the writes. */
+export function sizeLimit(timelines: readonly TimelineFolder[], maxBytes: number): number {
+  return maxBytes + sizeOf(snapshotsOf(timelines).slice(-KEPT_BASES));
+}
+
+function snapshotsOf(timelines: readonly TimelineFolder[]): StoredFile[] {
+  return timelines.flatMap(({ bases, received }) => [...bases, ...received]);
 }
 
 export function sizeOf(files: readonly StoredFile[]): number {
@@ -75,8 +87,7 @@ export function nextRemoval(usage: Usage, { retentionMs, maxBytes }: Limits): Re
   const isNegligible = bytes < NEGLIGIBLE_SHARE * freeBytes;
   if ((isDiskShort && !isNegligible) || (lacksRoom && !isOnlyPart))
     return { timeline, reason: 'disk' };
-  const mayOverrun = isOnlyPart && database <= maxBytes;
-  const limit = mayOverrun ? MAX_OVERRUN * maxBytes : maxBytes;
+  const limit = sizeLimit(timelines, isOnlyPart ? MAX_OVERRUN * maxBytes : maxBytes);
   return bytes > limit ? { timeline, reason: 'limit' } : undefined;
 }
 
