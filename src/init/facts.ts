@@ -2,6 +2,7 @@ import type { ClientSurvey } from '../clusters/clients/survey.ts';
 import type { TokenKind } from '../clusters/clients/tokens.ts';
 import type { Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
+import type { WriteRate } from '../preflight/write-rate.ts';
 import type { Identity } from './certificates.ts';
 import type { Reach } from './endpoints.ts';
 import type { Settings } from './request.ts';
@@ -30,6 +31,7 @@ export interface Cluster extends Reach {
 export interface Source extends Cluster {
   /** What its clients do; undefined if that could not be read. */
   readonly usage?: (ClientSurvey & { readonly tokens: TokenKind }) | undefined;
+  readonly writeRate?: WriteRate | undefined;
 }
 
 export interface Destination extends Cluster {

@@ -6,6 +6,8 @@ import type { Side } from '../config/load.ts';
 import { environmentName, OPTIONS, type OptionName } from '../config/options.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
+import { raisedLogSize } from '../preflight/sizing.ts';
+import { describeRate } from '../preflight/write-rate.ts';
 import { requireCompatibleVersions } from '../replica/cluster/versions.ts';
 import { choosePromotion, mirrorCosts } from './applications.ts';
 import { usualPeerHost } from '../replica/membership/locate-standby.ts';
@@ -26,6 +28,7 @@ export interface Plan {
 
 /** The default --virtual-member-ports suffice for clusters of this size. */
 const DEFAULT_MAX_MEMBERS = 5;
+const HISTORY_HOURS = 24;
 const REPLICA_COST =
   'The standby is dedicated, and serves only serializable reads while etcd-syncer or the source is down.';
 const SWAPPED = 'check that --source-endpoints and --dest-endpoints are not swapped';
@@ -45,6 +48,7 @@ export function plan(facts: Facts): Plan {
   };
   const main = [{ reason, settings }, ...SIDES.map(side => describeCluster(side, facts))];
   const promotion = choosePromotion(facts);
+  const logSize = hasLearner ? chooseLogSize(facts) : [];
   const choices = [
     ...main,
     ...promotion,
@@ -53,13 +57,14 @@ export function plan(facts: Facts): Plan {
       : [...chooseDestinationLogin(facts), ...chooseGatewayLogin(facts), ...chooseLimits(facts)]),
     ...(hasLearner ? chooseLearner(facts, isReplica) : []),
     chooseHistory(hasLearner),
+    ...logSize,
     chooseChecks(facts, isReplica),
     ...chooseProcess(facts),
   ];
   const { given, source, dest } = facts;
   const isRequired = given.mode !== undefined || dest.isStandby || source.contents?.isKubernetes;
   return {
-    summary: [...main, ...promotion].map(each => each.reason),
+    summary: [...main, ...promotion, ...logSize].map(each => each.reason),
     choices: withGiven(choices, given),
     isTentative: isReplica && !isRequired,
   };
@@ -342,12 +347,22 @@ function chooseHistory(hasLearner: boolean): Choice {
   return hasLearner
     ? {
         reason: 'Keep a day of writes, so that `undo` can take back a bad one.',
-        settings: { historyRetention: '24h' },
+        settings: { historyRetention: `${HISTORY_HOURS}h` },
       }
     : {
         reason: 'A watch keeps no history, so `undo` reaches back only to the last compaction.',
         settings: {},
       };
+}
+
+function chooseLogSize({ given, config, source: { writeRate } }: Facts): Choice[] {
+  if (writeRate === undefined || given.logMaxSize !== undefined) return [];
+  const historyRetention =
+    given.historyRetention === undefined ? HISTORY_HOURS * 3_600 : config.historyRetention;
+  const logMaxSize = raisedLogSize({ ...config, historyRetention }, writeRate);
+  if (logMaxSize === undefined) return [];
+  const reason = `The history needs a log-max-size of ${logMaxSize}, because the source wrote ${describeRate(writeRate)}.`;
+  return [{ reason, settings: { logMaxSize } }];
 }
 
 function chooseChecks({ source, given }: Facts, isReplica: boolean): Choice {

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { ByteString } from '../base/model/bytes.ts';
@@ -10,6 +11,7 @@ import type { Context } from '../config/context.ts';
 import { keyFilterOf, sourceFilterOf } from '../config/key-filter.ts';
 import type { Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
+import { DatabaseSizes } from '../download/database-sizes.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../etcd/client/grpc-errors.ts';
 import { hasAuth } from '../etcd/client/has-auth.ts';
@@ -20,6 +22,7 @@ import { maxRequestBytes, maxTxnOps } from '../etcd/client/request-limits.ts';
 import { detectManager } from '../learner/membership/learner-promoted.ts';
 import { listMembers } from '../learner/membership/source-members.ts';
 import { checkDestinationContents } from '../mirror/preflight/destination.ts';
+import { measureWriteRate, type WriteRate } from '../preflight/write-rate.ts';
 import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
 import { urlsBehind } from './endpoints.ts';
@@ -31,7 +34,12 @@ import { missingPki, missingUser, SIDE_NAMES } from './request.ts';
 export async function surveySource(context: Context): Promise<Source> {
   const cluster = await withClient('source', context, async client => {
     const found = await surveyCluster(client, context.config);
-    return found.isStandby ? found : { ...found, usage: await readUsage(client, context) };
+    if (found.isStandby) return found;
+    const [usage, writeRate] = await Promise.all([
+      readUsage(client, context),
+      readWriteRate(client, context),
+    ]);
+    return { ...found, usage, writeRate };
   });
   return { ...cluster, answering: await findAnswering(context, cluster) };
 }
@@ -49,6 +57,13 @@ async function readUsage(
     logger.error({ reason: errorText(error) }, "could not survey the source's clients");
     return undefined;
   }
+}
+
+async function readWriteRate(client: EtcdClient, context: Context): Promise<WriteRate | undefined> {
+  if (context.config.source === 'watch') return undefined;
+  const { members } = await listMembers(client, { linearizable: false });
+  const sizes = await DatabaseSizes.open(context);
+  return await measureWriteRate(() => sizes.pages(members), sleep).finally(() => sizes.close());
 }
 
 /** The members' own URLs may be out of reach, or belong to another cluster on this host's network. */

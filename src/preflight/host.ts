@@ -12,10 +12,10 @@ import {
 } from '../base/errors/finding.ts';
 import { createLogger } from '../base/logger.ts';
 import type { PathProbe } from '../base/net/black-hole.ts';
+import { diskUsage } from '../base/util/disk-usage.ts';
 import { diskSpaceShortage, freeBytes } from '../base/util/files.ts';
 import { percentilesOf } from '../base/util/percentiles.ts';
 import { formatBytes } from '../base/util/units.ts';
-import { appliesIn } from '../config/applicability.ts';
 import type { HttpConfig } from '../config/options/http.ts';
 import type { ProgramConfig } from '../config/options/program.ts';
 import type { Config } from '../config/options.ts';
@@ -24,6 +24,7 @@ import { etcdProbes } from '../server/status/probes/etcd-probes.ts';
 import { checkLocalCertificates } from './certificate-expiry.ts';
 import type { SourcePreflightOptions } from './options.ts';
 import { checkPacketSize } from './packet-size.ts';
+import { DISK_SPACE_CHECK, evaluateDisk, evaluateRetention, type SourceLoad } from './sizing.ts';
 
 const SYNCS = 20;
 const MAX_MEASURE_MS = 1_000;
@@ -66,19 +67,34 @@ export async function checkHttpPort({
 }
 
 /**
- * Checks the free space and fsync latency of the disk that holds, or will hold, the data directory.
+ * Checks the fsync latency of the disk that holds, or will hold, the data directory.
  * Throws DATA_DIR on a file system error.
  */
 export async function checkDisk(config: Config): Promise<readonly Finding[]> {
   const dir = resolve(config.dataDir.path);
   try {
     return await inNearestExisting(dir, async existing => [
-      await checkFreeSpace(existing, config),
+      // An etcd source has `checkSizing` instead.
+      ...(config.source === 'zookeeper' ? [await describeFreeSpace(existing)] : []),
       await checkFsync(existing),
     ]);
   } catch (error) {
     throw new SyncerError('DATA_DIR', `${dir}: ${errorText(error)}`, {}, { cause: error });
   }
+}
+
+/** Checks that the disk and the limits suffice for every operation with this etcd source. */
+export async function checkSizing(config: Config, load: SourceLoad): Promise<readonly Finding[]> {
+  const { path, log, watch, state, snapshots, timelines } = config.dataDir;
+  const disk = await Promise.all([
+    inNearestExisting(resolve(path), freeBytes),
+    diskUsage([log, watch, state, snapshots, timelines]),
+  ]).then(
+    ([free, used]) => evaluateDisk(config, load, free + used),
+    // `checkDisk` reports a data directory that cannot be used.
+    (error: unknown) => unknown(DISK_SPACE_CHECK, errorText(error)),
+  );
+  return [disk, ...evaluateRetention(config, load.writeRate)];
 }
 
 /**
@@ -100,8 +116,8 @@ export async function checkSaveSpace({ dataDir }: ProgramConfig, bytes: number):
   const dir = resolve(dataDir.path);
   const shortage = await inNearestExisting(dir, existing => diskSpaceShortage(existing, bytes));
   return shortage === undefined
-    ? ok('disk space', `${dir} has room for ${formatBytes(bytes)}`)
-    : failed('disk space', 'SNAPSHOT_WRITE', `${dir}: ${shortage}`);
+    ? ok(DISK_SPACE_CHECK, `${dir} has room for ${formatBytes(bytes)}`)
+    : failed(DISK_SPACE_CHECK, 'SNAPSHOT_WRITE', `${dir}: ${shortage}`);
 }
 
 /** Runs `work` on the directory, or on its nearest ancestor that exists. */
@@ -114,13 +130,8 @@ async function inNearestExisting<T>(dir: string, work: (dir: string) => Promise<
   }
 }
 
-async function checkFreeSpace(dir: string, config: Config): Promise<Finding> {
-  const free = await freeBytes(dir);
-  if (!appliesIn('logMaxSize', config))
-    return ok('disk space', `${formatBytes(free)} free at ${dir}`);
-  const { logMaxSize } = config;
-  const text = `${formatBytes(free)} free at ${dir}; the log can grow to ${formatBytes(logMaxSize)}`;
-  return free < logMaxSize ? warning('disk space', 'DISK_SPACE', text) : ok('disk space', text);
+async function describeFreeSpace(dir: string): Promise<Finding> {
+  return ok(DISK_SPACE_CHECK, `${formatBytes(await freeBytes(dir))} free at ${dir}`);
 }
 
 async function checkFsync(dir: string): Promise<Finding> {

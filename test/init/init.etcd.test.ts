@@ -115,6 +115,7 @@ describe.each([
     const result = await site.init();
     expect(await Promise.all([site.source, site.dest].map(stateOf))).toEqual(before);
     expect(result.output).not.toContain('WARNING');
+    expect(result.output).toMatch(/--data-dir needs 9\.0 GiB.*\n.* fits into --log-max-size/);
     expect(site.written()).toMatchObject({ mode, 'history-retention': '24h' });
     await site.expectReplication(result);
   });

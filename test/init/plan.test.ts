@@ -96,6 +96,18 @@ test.each([
   expect(file['standby-peers']).toEqual(expected);
 });
 
+test.each<[number, Settings, string | undefined]>([
+  [10_000, {}, undefined],
+  [1_000_000, {}, '161GiB'],
+  [10_000, { historyRetention: '168h' }, '12GiB'],
+  [1_000_000, { historyRetention: '0' }, undefined],
+  [1_000_000, { source: 'watch' }, undefined],
+  [1_000_000, { logMaxSize: '1GiB' }, '1GiB'],
+])('at %d bytes/s and with %j, log-max-size is %s', (bytesPerSecond, given, expected) => {
+  const source = { writeRate: { bytesPerSecond, seconds: 7_200 } };
+  expect(fileOf({ given, source })['log-max-size']).toBe(expected);
+});
+
 describe('the source and the mode', () => {
   const managed = { contents: { ...KUBERNETES.contents, manager: 'k3s' } };
   const local = { members: [{ peerUrls: ['http://localhost:2380'], clientUrls: [] }] };

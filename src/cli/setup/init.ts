@@ -16,6 +16,7 @@ import type { Outcome } from '../../init/init.ts';
 import type { Cluster } from '../../init/facts.ts';
 import { type InitFlags, SIDE_NAMES, SIDES } from '../../init/request.ts';
 import { LOCAL_CONFIG } from '../../pair/find/candidates.ts';
+import { DISK_SPACE_CHECK, HISTORY_CHECK } from '../../preflight/sizing.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
@@ -26,6 +27,8 @@ import { printFinding, runChecks } from './preflight.ts';
 
 const EXIT_NOT_READY = 3;
 const START_SERVICE = 'systemctl daemon-reload && systemctl enable --now etcd-syncer';
+/** Printed even if they pass, because the operator plans the disk by them. */
+const SIZING_CHECKS = [DISK_SPACE_CHECK, HISTORY_CHECK];
 
 const EXAMPLES = `
 Examples:
@@ -127,7 +130,8 @@ async function checkAndReport(
   const loaded = loadSettings({ config: out, logLevel: 'error' }, process.env);
   const config = await completeConfig(loaded.config);
   const onFinding = (finding: Finding): void => {
-    if (finding.state === 'error' || finding.state === 'warning') printFinding(finding);
+    const isProblem = finding.state === 'error' || finding.state === 'warning';
+    if (isProblem || SIZING_CHECKS.includes(finding.check)) printFinding(finding);
   };
   for (const finding of configWarnings(loaded, process.env)) onFinding(finding);
   const findings = await runChecks(config, onFinding);

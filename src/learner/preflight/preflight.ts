@@ -1,12 +1,14 @@
 import { collectFindings, type Finding } from '../../base/errors/finding.ts';
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
+import { pause } from '../../base/util/pause.ts';
 import { peerFilesOf } from '../../config/load.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
-import { checkSnapshotSpace } from '../../preflight/host.ts';
+import { checkSizing, checkSnapshotSpace } from '../../preflight/host.ts';
 import { checkMembers, checkV2Keys } from '../../preflight/members.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
 import { checkPacketSize } from '../../preflight/packet-size.ts';
+import { measureWriteRate } from '../../preflight/write-rate.ts';
 import { serversOfSource } from '../../server/status/probes/certificate-watch.ts';
 import { etcdProbe } from '../../server/status/probes/etcd-probes.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
@@ -81,13 +83,7 @@ async function* checkSourceCluster(
   // Skip this check if the source user may not read the keys.
   yield* await checkManager(source.client).catch(() => []);
   yield* await collectFindings('source v2 API', () => checkV2Keys(config, logger, signal));
-  yield* await collectFindings('source space', () =>
-    checkSourceSpace(source.sizes, cluster.members, signal),
-  );
-  yield* await collectFindings('snapshot space', async () => {
-    const [largest] = await readSizes(source.sizes, cluster.members);
-    return largest === undefined ? [] : await checkSnapshotSpace(config, largest.bytes);
-  });
+  yield* await collectFindings('source space', () => checkSpace(options, source, cluster));
   const ownUrls = advertiseUrls(config);
   const ownLearner = ownMember(cluster.members, ownUrls);
   if (isStandalone) {
@@ -96,4 +92,24 @@ async function* checkSourceCluster(
     );
   }
   return { clusterId: cluster.clusterId, learnerId: ownLearner?.id };
+}
+
+/** Checks the room in the source's quota, and on this host's disk. */
+async function checkSpace(
+  { config, signal, isStandalone }: SourcePreflightOptions,
+  { sizes }: SourceAccess,
+  { members }: ClusterView,
+): Promise<readonly Finding[]> {
+  // A short sample is too uncertain for a warning in the service's log.
+  const wait = isStandalone ? (ms: number) => pause(ms, signal) : undefined;
+  const [quota, writeRate] = await Promise.all([
+    checkSourceSpace(sizes, members, signal),
+    config.historyRetention > 0 ? measureWriteRate(() => sizes.pages(members), wait) : undefined,
+  ]);
+  const [largest] = await readSizes(sizes, members);
+  const snapshot = await collectFindings('snapshot space', async () =>
+    largest === undefined ? [] : await checkSnapshotSpace(config, largest.bytes),
+  );
+  const sizing = await checkSizing(config, { databaseBytes: largest?.bytes, writeRate });
+  return [quota, ...snapshot, ...sizing];
 }

@@ -14,11 +14,14 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
+import { checkSizing } from '../../preflight/host.ts';
 import { checkV2Keys } from '../../preflight/members.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
+import { DISK_SPACE_CHECK } from '../../preflight/sizing.ts';
 import { serversOfSource } from '../../server/status/probes/certificate-watch.ts';
 import { identifyByClientUrls } from './open-watch.ts';
 import { watchBugsOf } from './watch-bugs.ts';
@@ -44,6 +47,8 @@ export async function* watchPreflight(
     yield* await collectFindings('source users', () => checkUserAccess(client));
     yield* await collectFindings('source release', () => checkVersion(client));
     yield* await collectFindings('source proxy', () => checkProxy(options, client));
+    if (config.source === 'watch')
+      yield* await collectFindings(DISK_SPACE_CHECK, () => checkSpace(options, client));
   } finally {
     client.close();
   }
@@ -137,6 +142,19 @@ async function checkProxy(
   }
   const text = `${client.endpoint} is \`etcd grpc-proxy\`, which does not answer progress requests: idle prefixes are polled instead, which adds lag and load`;
   return warning(check, 'SOURCE_GRPC_PROXY', text);
+}
+
+async function checkSpace(
+  { config }: SourcePreflightOptions,
+  client: EtcdClient,
+): Promise<readonly Finding[]> {
+  let databaseBytes: number | undefined;
+  // Only the watched keys are stored, and etcd does not report the size of a prefix.
+  if (keyFilterOf(config).sourcePrefixes.includes('' as ByteString))
+    await isPermitted(async () => {
+      databaseBytes = toNumber((await client.status()).dbSize);
+    });
+  return await checkSizing(config, { databaseBytes, writeRate: undefined });
 }
 
 /** Returns false when the call is denied for lack of permission. Other errors are rethrown. */

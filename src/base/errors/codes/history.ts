@@ -43,8 +43,8 @@ export const HISTORY_ERRORS = {
     appliesTo: APPLIES.always,
   },
   HISTORY_SHORTENED: {
-    what: 'History was deleted before --history-retention had passed.',
-    why: "It had outgrown --log-max-size, or the disk had less free space than 768 MiB plus twice the source's database. Replication is not affected.",
+    what: 'History was deleted before --history-retention had passed, or `preflight` expects that.',
+    why: "Its writes exceed --log-max-size, or the disk has less free space than 768 MiB plus twice the source's database. Replication is not affected.",
     action:
       'Enlarge the disk of --data-dir, or raise --log-max-size and restart etcd-syncer, as the message says. `etcd-syncer status` shows what can still be restored.',
     effect: 'reported',

@@ -29,10 +29,10 @@ export const LOCAL_ERRORS = {
     appliesTo: APPLIES.always,
   },
   DISK_SPACE: {
-    what: "The disk of etcd-syncer's data directory may be too small for its log or for a snapshot of the source.",
-    why: "`preflight` found less free space than --log-max-size (8 GiB by default), or than twice the size of the source's database. Or `run` found less than a promotion needs. The message gives the free and the required space.",
+    what: "The disk of etcd-syncer's data directory may be too small for its log, its history or a snapshot of the source.",
+    why: "`preflight` found less space than the source's database and write rate call for. Or `run` found less than a promotion needs. The message gives the free and the required space.",
     action:
-      "Enlarge the volume of --data-dir. It must hold the log and a snapshot together: at least --log-max-size plus twice the source's DB SIZE in `etcdctl --endpoints=SOURCE endpoint status`; docs/sizing.md gives the full figure for each mode. If the message mentions only the log, you can lower --log-max-size instead.",
+      'Enlarge the volume of --data-dir to the size that `etcd-syncer preflight` gives; docs/sizing.md explains that figure. If most of it is for writes, you can lower --log-max-size instead, together with any --history-retention.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },

@@ -1,0 +1,80 @@
+import { type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
+import { formatBytes, formatSeconds } from '../base/util/units.ts';
+import type { Config } from '../config/options.ts';
+import { KEPT_BASES, KEPT_PERIODS } from '../history/store/retention.ts';
+import { describeRate, type WriteRate } from './write-rate.ts';
+
+/* Computes the disk and the limit that a source needs, as docs/sizing.md describes. It does no I/O. */
+
+export const DISK_SPACE_CHECK = 'disk space';
+export const HISTORY_CHECK = 'history';
+const GIB = 1024 ** 3;
+/** A state takes up to twice the size of the database. */
+const STATE = 2;
+/** How often the database can be on disk at once. Each mode includes one that a failback has saved. */
+const COPIES = {
+  /** The state, a snapshot, and the state that is built from it. */
+  mirror: STATE + 1 + STATE + 1,
+  /** A rehearsal's snapshot, its successor, and a compact copy. */
+  replica: 3 + 1,
+  /** The bases, and the state from which the newest is written. */
+  history: KEPT_BASES + STATE,
+};
+const RESERVE_BYTES = GIB;
+/** More than KEPT_PERIODS, so that the write rate can grow by a third. */
+const SUGGESTED_PERIODS = 2;
+
+/** Each is undefined if the source does not tell. */
+export interface SourceLoad {
+  readonly databaseBytes: number | undefined;
+  readonly writeRate: WriteRate | undefined;
+}
+
+type Limits = Pick<Config, 'mode' | 'logMaxSize' | 'historyRetention'>;
+
+/** Returns a --log-max-size with which the retention holds, or undefined if the present one does. */
+export function raisedLogSize(
+  { logMaxSize, historyRetention }: Omit<Limits, 'mode'>,
+  { bytesPerSecond }: WriteRate,
+): string | undefined {
+  const bytes = SUGGESTED_PERIODS * historyRetention * bytesPerSecond;
+  return bytes > logMaxSize ? `${Math.ceil(bytes / GIB)}GiB` : undefined;
+}
+
+/** @param availableBytes the free space, and what the data directory already uses */
+export function evaluateDisk(limits: Limits, load: SourceLoad, availableBytes: number): Finding {
+  const { mode, logMaxSize, historyRetention } = limits;
+  const { databaseBytes, writeRate } = load;
+  // The history links to the log's files. Only those that the log has dropped count against its limit.
+  const logBytes = Math.max(logMaxSize, Math.min(keptBytes(limits, writeRate), 2 * logMaxSize));
+  const copies = COPIES[mode] + (historyRetention > 0 ? COPIES.history : 0);
+  const needed = logBytes + copies * (databaseBytes ?? 0) + RESERVE_BYTES;
+  const [total, data] =
+    databaseBytes === undefined
+      ? [`more than ${formatBytes(needed)}`, 'the replicated data, whose size is not known']
+      : [formatBytes(needed), `the database of ${formatBytes(databaseBytes)}`];
+  const parts = `${formatBytes(logBytes)} of writes, ${copies} times ${data}, and a reserve`;
+  const text = `--data-dir needs ${total} and has ${formatBytes(availableBytes)}: ${parts}`;
+  return availableBytes < needed
+    ? warning(DISK_SPACE_CHECK, 'DISK_SPACE', text)
+    : ok(DISK_SPACE_CHECK, text);
+}
+
+/** Checks that --log-max-size does not shorten the history, if there is one. */
+export function evaluateRetention(limits: Limits, rate: WriteRate | undefined): readonly Finding[] {
+  if (limits.historyRetention === 0) return [];
+  if (rate === undefined)
+    return [
+      unknown(HISTORY_CHECK, "the source's write rate is not known from its members' /metrics"),
+    ];
+  const load = `the source wrote ${describeRate(rate)}`;
+  const period = `a history of ${formatSeconds(limits.historyRetention)}`;
+  if (keptBytes(limits, rate) <= limits.logMaxSize)
+    return [ok(HISTORY_CHECK, `${load}, so ${period} fits into --log-max-size`)];
+  const text = `${load}, so ${period} needs --log-max-size=${raisedLogSize(limits, rate)}`;
+  return [warning(HISTORY_CHECK, 'HISTORY_SHORTENED', text)];
+}
+
+function keptBytes({ historyRetention }: Limits, rate: WriteRate | undefined): number {
+  return KEPT_PERIODS * historyRetention * (rate?.bytesPerSecond ?? 0);
+}
