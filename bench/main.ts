@@ -18,6 +18,7 @@ import { gateway } from './scenarios/gateway.ts';
 import { growth } from './scenarios/growth.ts';
 import { history } from './scenarios/history.ts';
 import { kubernetes } from './scenarios/kubernetes.ts';
+import { life } from './scenarios/life.ts';
 import { lostSite } from './scenarios/lost-site.ts';
 import { micro } from './scenarios/micro.ts';
 import { mixed } from './scenarios/mixed.ts';
@@ -50,6 +51,7 @@ const SCENARIOS: readonly Scenario[] = [
   lostSite,
   history,
   undo,
+  life,
   endurance,
   sourceLoad,
   wan,
@@ -94,6 +96,7 @@ const { values } = parseArgs({
     destination: { type: 'string', default: '3.5.30' },
     members: { type: 'string', default: '1' },
     apart: { type: 'boolean', default: false },
+    'last-step': { type: 'string' },
     checkout: { type: 'string', multiple: true, default: [] },
     node: { type: 'string', multiple: true, default: [] },
     'cpu-prof': { type: 'string' },
@@ -150,6 +153,7 @@ for (const scenario of selected) {
       otherBuilds,
       members,
       apart: values.apart,
+      lastStep: values['last-step'],
       progress: text => process.stderr.write(`${name}: ${text}\n`),
       record: sample => {
         samples.push(sample);

@@ -31,6 +31,11 @@ export function anonymousBytes(pid: number): number {
   return memoryBytes(pid, 'RssAnon');
 }
 
+/** The processes that the main thread has started. Throws ProcessGone. */
+export function childrenOf(pid: number): number[] {
+  return readProcFile(pid, `task/${pid}/children`).match(/\d+/g)?.map(Number) ?? [];
+}
+
 function memoryBytes(pid: number, field: string): number {
   const line = new RegExp(`^${field}:\\s+(\\d+) kB$`, 'm').exec(readProcFile(pid, 'status'));
   // A zombie process has no memory statistics.
@@ -38,7 +43,7 @@ function memoryBytes(pid: number, field: string): number {
   return Number(line[1]) * 1024;
 }
 
-function readProcFile(pid: number, file: 'stat' | 'status'): string {
+function readProcFile(pid: number, file: string): string {
   try {
     return readFileSync(`/proc/${pid}/${file}`, 'utf8');
   } catch (error) {

@@ -1,5 +1,8 @@
 import type { Figures, ScenarioOptions } from './types.ts';
 
+/** Records a row for one step of a variant. `baselines` are other steps of the same run. */
+export type RecordStep = (step: string, figures: Figures, baselines: readonly string[]) => void;
+
 export interface Variant {
   /** Parts separated by commas or colons, such as `replica mode, 100/s`. */
   readonly name: string;
@@ -7,7 +10,7 @@ export interface Variant {
   readonly isSyncer?: boolean;
   /** The names of the variants with which it is compared. */
   readonly baselines?: readonly string[];
-  readonly measure: (options: ScenarioOptions) => Promise<Figures>;
+  readonly measure: (options: ScenarioOptions, recordStep: RecordStep) => Promise<Figures>;
 }
 
 /**
@@ -18,7 +21,15 @@ export async function rounds(options: ScenarioOptions, all: readonly Variant[]):
   for (let round = 1; round <= options.rounds; round += 1) {
     for (const { name, baselines = [], measure } of variants) {
       options.progress(`round ${round}: ${name} ...`);
-      options.record({ variant: name, baselines, round, figures: await measure(options) });
+      const recordStep: RecordStep = (step, figures, otherSteps) => {
+        const rows = [
+          ...otherSteps.map(other => `${name}: ${other}`),
+          ...baselines.map(other => `${other}: ${step}`),
+        ];
+        options.record({ variant: `${name}: ${step}`, baselines: rows, round, figures });
+      };
+      const figures = await measure(options, recordStep);
+      options.record({ variant: name, baselines, round, figures });
     }
   }
 }
@@ -58,7 +69,7 @@ function inEachBuild(
           ? `${baseline}, ${buildName}`
           : baseline,
       ),
-      measure: options => measure({ ...options, build }),
+      measure: (options, recordStep) => measure({ ...options, build }, recordStep),
     }),
   );
   return [{ ...variant, baselines: [...baselines, ...others.map(other => other.name)] }, ...others];

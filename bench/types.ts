@@ -28,6 +28,8 @@ export interface ScenarioOptions {
   readonly otherBuilds: ReadonlyMap<string, Build>;
   /** Pins each side to its own processor, to approximate separate hosts (`source-load`). */
   readonly apart: boolean;
+  /** Ends `life` after this step. */
+  readonly lastStep?: string | undefined;
   /** Prints a progress message. */
   readonly progress: (text: string) => void;
   readonly record: (sample: Sample) => void;

@@ -9,8 +9,12 @@ const TIMEOUT_MS = 600_000;
  * Polls until the condition holds. Errors are retried, since a server may still be starting, but a
  * crashed process fails the wait immediately.
  */
-export async function until(condition: () => Promise<boolean>, pollMs = POLL_MS): Promise<void> {
-  const deadline = performance.now() + TIMEOUT_MS;
+export async function until(
+  condition: () => Promise<boolean>,
+  pollMs = POLL_MS,
+  timeoutMs = TIMEOUT_MS,
+): Promise<void> {
+  const deadline = performance.now() + timeoutMs;
   for (;;) {
     throwIfCrashed();
     try {

@@ -31,7 +31,7 @@ async function run(options: ScenarioOptions): Promise<void> {
     baselines: contender === LEARNER ? ['no replication'] : ['no replication', LEARNER.name],
     measure: (run: ScenarioOptions) => measure(run, contender),
   }));
-  await rounds(options, [{ name: 'no replication', measure }, ...variants]);
+  await rounds(options, [{ name: 'no replication', measure: each => measure(each) }, ...variants]);
 }
 
 async function measure(options: ScenarioOptions, contender?: Contender): Promise<Figures> {

@@ -49,7 +49,7 @@ async function run(options: ScenarioOptions): Promise<void> {
   try {
     await rounds(options, [
       { name: 'limited', isSyncer: true, baselines: ['unlimited'], measure: limited },
-      { name: 'unlimited', isSyncer: true, measure },
+      { name: 'unlimited', isSyncer: true, measure: each => measure(each) },
     ]);
   } catch (error) {
     if (!(error instanceof NoCgroup)) throw error;

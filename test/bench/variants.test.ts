@@ -28,7 +28,9 @@ describe('selectVariants', () => {
   test('runs each variant with its own build', async () => {
     const variants = selectVariants({ variants: ['near'], otherBuilds }, all);
     const options = { build: {} } as ScenarioOptions;
-    const figures = await Promise.all(variants.map(variant => variant.measure(options)));
+    const figures = await Promise.all(
+      variants.map(variant => variant.measure(options, () => undefined)),
+    );
     expect(figures).toEqual([{ isOld: 0 }, { isOld: 1 }]);
   });
 

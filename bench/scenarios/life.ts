@@ -1,0 +1,80 @@
+import { pidsOf, startDestination } from '../clusters.ts';
+import { Clients } from '../life/clients.ts';
+import { startAgedSource } from '../life/clusters.ts';
+import { Service, type Setup } from '../life/service.ts';
+import { measureStep } from '../life/step-meter.ts';
+import { type Life, STEPS } from '../life/steps.ts';
+import { finite } from '../report.ts';
+import { type RecordStep, rounds, scaled } from '../rounds.ts';
+import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
+
+const KEYS = 500_000;
+const LEASES = 5_000;
+const LOG_TAIL_LENGTH = 8_000;
+
+const SETUPS: Readonly<Record<string, Setup>> = {
+  'replica mode': { mode: 'replica', instances: 1 },
+  'mirror mode': { mode: 'mirror', instances: 1 },
+  'replica mode, ha': { mode: 'replica', instances: 2 },
+  'mirror mode, ha': { mode: 'mirror', instances: 2 },
+};
+
+export const life: Scenario = {
+  name: 'life',
+  what: 'Every operation in turn, on a database of 1 GB times --scale, under writes and compactions.',
+  compared: ['whole_s', 'syncer_cpu_s'],
+  run: options =>
+    rounds(
+      options,
+      Object.entries(SETUPS).map(([name, setup]) => ({
+        name,
+        isSyncer: true,
+        measure: (each, recordStep) => walk(each, setup, recordStep),
+      })),
+    ),
+};
+
+/** Records each step, and returns the peaks of all. */
+async function walk(options: ScenarioOptions, setup: Setup, record: RecordStep): Promise<Figures> {
+  const { build, progress, lastStep } = options;
+  if (lastStep !== undefined && !(lastStep in STEPS))
+    throw new Error(`--last-step must be one of: ${Object.keys(STEPS).join(', ')}`);
+  const [keys, leases] = [scaled(options, KEYS), scaled(options, LEASES, 10)];
+  await using source = await startAgedSource(options, keys, leases);
+  await using destination = await startDestination(options);
+  await using service = new Service(build, progress);
+  await using clients = new Clients(leases, progress);
+  await clients.moveTo(source);
+  const pair: Life = {
+    ...setup,
+    service,
+    clients,
+    keys,
+    leases,
+    primary: source,
+    standby: destination,
+  };
+  const groups = () => ({
+    syncer: service.pids,
+    source: pidsOf(source),
+    destination: pidsOf(destination),
+  });
+
+  const peaks = { syncer_mb: 0, disk_mb: 0 };
+  for (const [name, step] of Object.entries(STEPS)) {
+    await step(pair, async work => {
+      clients.takeLongestPause();
+      const figures = await measureStep(groups, service.dir, work);
+      const pause = finite([['write_pause_s', clients.takeLongestPause()]]);
+      const baselines = name === 'failover in rehearsal' ? ['first copy', 'failover'] : [];
+      record(name, { ...figures, ...pause }, baselines);
+      peaks.syncer_mb = Math.max(peaks.syncer_mb, figures.syncer_mb ?? 0);
+      peaks.disk_mb = Math.max(peaks.disk_mb, figures.disk_mb ?? 0);
+    }).catch((cause: unknown) => {
+      const logs = service.instances.map(({ output }) => output.slice(-LOG_TAIL_LENGTH));
+      throw new Error(`the step "${name}" failed:\n${logs.join('\n')}`, { cause });
+    });
+    if (name === lastStep) break;
+  }
+  return peaks;
+}
