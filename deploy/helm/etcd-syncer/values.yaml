@@ -51,7 +51,7 @@ switchover:
 
 # Raft source: how long each pod keeps the source's writes for `history`, `undo` and `restore`, such as 24h. See docs/undo.md.
 # Adds 512 MiB to the memory limit, for the process that makes bases and for one such command. The history may use another two
-# fifths of `storageGiB`, and the commands put their temporary files on that volume too.
+# fifths of `storageGiB` plus four snapshots, and the commands put their temporary files on that volume too.
 historyRetention: ''
 
 # Any other option, by flag name, such as `dest-prefix: copy/`. Overrides what the chart sets. See docs/reference/options.md.
