@@ -19,8 +19,9 @@ import type { PeerMember, PeerResponse, TransportIdentity } from './types.ts';
 const DIAL_TIMEOUT_MS = 5_000;
 /** Below the 5 s after which a member's peer port drops idle connections. */
 const IDLE_MS = 3_000;
-/** Idle timeout for an upload. A member responds only after it has processed the whole body. */
 const UPLOAD_IDLE_MS = 60_000;
+/** A member syncs an upload to disk in silence before it responds. This allows for 5 MB/s. */
+const MIN_SYNCED_BYTES_PER_MS = 5_000;
 /** A POST gets more time for its body, enough for a link of 0.5 Mbit/s. */
 const MIN_BYTES_PER_MS = 64;
 const MAX_RESPONSE_BYTES = 4 * 1024 * 1024;
@@ -107,7 +108,10 @@ export class PeerHttp {
         request.once('response', resolve).once('error', reject);
       });
       // The member may reject the upload and close the connection before the body is complete.
-      const sending = pipeline(body, request).catch(() => undefined);
+      const sending = pipeline(body, request).then(
+        () => request.setTimeout(UPLOAD_IDLE_MS + Math.ceil(bytes / MIN_SYNCED_BYTES_PER_MS)),
+        () => undefined,
+      );
       const result = await readResponse(await responded);
       await sending;
       return result;

@@ -10,6 +10,7 @@ import type { Status } from '../../server/status/status.ts';
 import { hasFailedBack, hasOutcome } from '../../server/status/text/failback-text.ts';
 import { fetchStatus } from '../inspect/status.ts';
 import { addOptions, configOf, parseCount, settingsOf } from '../options/command-options.ts';
+import { postAndWait } from '../service/long-request.ts';
 import { adviseStart, isMirror, readService } from '../service/running-service.ts';
 import { findSimultaneous } from '../service/simultaneous.ts';
 import {
@@ -29,8 +30,6 @@ import { endText, planText } from './report.ts';
  * continues if this command is killed. Mirror mode is in failback-mirror.ts.
  */
 
-/** Planning contacts every member of both clusters, each with a timeout of its own. */
-const PLAN_TIMEOUT_MS = 120_000;
 const EXIT_NOT_DONE = 3;
 
 const EXAMPLES = `
@@ -118,7 +117,7 @@ async function carryOut(
   if (flags.abort === true)
     return await resultOf(
       running,
-      (await post(running, FAILBACK_PATHS.abort, {})) as FailbackStatus,
+      (await postAndWait(running, FAILBACK_PATHS.abort, {})) as FailbackStatus,
     );
   if (flags.dryRun === true) return await start(running, flags);
   if (latest !== undefined && !hasOutcome(latest)) return await join(running, latest);
@@ -129,7 +128,7 @@ async function carryOut(
     if (code !== 'FAILBACK_UNDER_WAY' && code !== 'FAILBACK_REFUSED') throw error;
     const other = await findSimultaneous(running, error, {
       busyCode: 'FAILBACK_UNDER_WAY',
-      check: () => post(running, FAILBACK_PATHS.check, {}),
+      check: () => postAndWait(running, FAILBACK_PATHS.check, {}),
       attemptOf: status => status.switchover?.failback,
       known: latest,
     });
@@ -144,7 +143,7 @@ async function join(running: RunningSyncer, failback: FailbackStatus): Promise<R
 
 async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Result> {
   const request = { common_revision: flags.commonRevision };
-  const plan = (await post(running, FAILBACK_PATHS.check, request)) as FailbackCheck;
+  const plan = (await postAndWait(running, FAILBACK_PATHS.check, request)) as FailbackCheck;
   const { old_source } = await fetchStatus(running);
   (flags.json === true ? process.stderr : process.stdout).write(planText(plan, old_source));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
@@ -152,7 +151,7 @@ async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Resu
   const overwrite = plan.old_source.cluster_id;
   await confirm(`Overwrite cluster ${overwrite}?`, flags);
   process.stderr.write('The failback continues if you interrupt this command: see --abort.\n');
-  const begun = (await post(running, FAILBACK_PATHS.begin, {
+  const begun = (await postAndWait(running, FAILBACK_PATHS.begin, {
     ...request,
     overwrite,
   })) as FailbackStatus;
@@ -162,10 +161,6 @@ async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Resu
 async function resultOf(running: RunningSyncer, first: FailbackStatus): Promise<Result> {
   const failback = await followFailback(running, first);
   return { outcome: failback.step, failback };
-}
-
-function post(running: RunningSyncer, path: string, body: unknown): Promise<unknown> {
-  return running.call({ method: 'POST', path, body, asOperator: true, timeoutMs: PLAN_TIMEOUT_MS });
 }
 
 function refused(reason: string): SyncerError {

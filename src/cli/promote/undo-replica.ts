@@ -8,13 +8,12 @@ import { describeUndoStep, type UndoStatus } from '../../server/status/fields/re
 import type { Status } from '../../server/status/status.ts';
 import { configOf } from '../options/command-options.ts';
 import { follow, stepPrinter } from '../service/follow.ts';
+import { postAndWait } from '../service/long-request.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
 import { AWAITING_SERVICE, followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
 
-/** Planning contacts every member of both clusters, each with a timeout of its own. */
-const PLAN_TIMEOUT_MS = 120_000;
 const POLLING = {
   intervalMs: 100,
   maxOutageMs: 30_000,
@@ -29,8 +28,7 @@ export async function undoReplica(flags: Record<string, unknown> & UndoFlags): P
   const signal = interruptSignal('the command was interrupted: repeat it to follow the undo');
   using running = await openTarget(config, given, logger);
   const service = await verifyTarget(running, config, given, logger).catch(adviseStart);
-  const post = (path: string, body: object): Promise<unknown> =>
-    running.call({ method: 'POST', path, body, asOperator: true, timeoutMs: PLAN_TIMEOUT_MS });
+  const post = (path: string, body: object): Promise<unknown> => postAndWait(running, path, body);
   const { plan } = (await post(UNDO_PATHS.check, {})) as { plan?: UndoPlan };
   const read = () => readService(flags);
   const method = {

@@ -12,6 +12,7 @@ import {
   activeSwitchover,
 } from '../../server/status/text/switchover-text.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
+import { postAndWait } from '../service/long-request.ts';
 import { findSimultaneous } from '../service/simultaneous.ts';
 import {
   describeActiveInstance,
@@ -29,8 +30,6 @@ import { endText, planText, type SwitchoverEnd } from './report.ts';
  * this command is killed.
  */
 
-/** Planning contacts every member of both clusters, and has them hash all their keys. */
-const PLAN_TIMEOUT_MS = 300_000;
 const EXIT_NOT_DONE = 3;
 const FOLLOWING = 'A switchover is already in progress: following it.\n';
 
@@ -123,7 +122,7 @@ async function startOrFollow(
       error,
       {
         busyCode,
-        check: () => post(running, SWITCHOVER_PATHS.check),
+        check: () => postAndWait(running, SWITCHOVER_PATHS.check),
         attemptOf: status => status.switchover?.attempt,
         known,
       },
@@ -139,14 +138,14 @@ async function start(
   count: number,
   flags: SwitchoverFlags,
 ): Promise<Result> {
-  const plan = (await post(running, SWITCHOVER_PATHS.check)) as SwitchoverCheck;
+  const plan = (await postAndWait(running, SWITCHOVER_PATHS.check)) as SwitchoverCheck;
   (flags.json === true ? process.stderr : process.stdout).write(planText(plan));
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun === true) return { outcome: 'ready', plan };
   await confirm('Switch over now?', flags);
   const [from, to] = [plan.source.cluster_id, plan.standby.cluster_id];
   const interrupted = interruptSignal('the command was interrupted');
-  await post(running, SWITCHOVER_PATHS.begin, { from });
+  await postAndWait(running, SWITCHOVER_PATHS.begin, { from });
   return { ...(await followSwitchover(running, { from, to, count }, interrupted)), plan };
 }
 
@@ -156,22 +155,17 @@ async function join(
   { from, to, step, count }: ActiveSwitchover & Followed,
   flags: SwitchoverFlags,
 ): Promise<Result> {
-  if (flags.abort === true) await post(running, SWITCHOVER_PATHS.abort);
+  if (flags.abort === true) await postAndWait(running, SWITCHOVER_PATHS.abort);
   else if (flags.force === true) {
     if (step !== 'claiming') throw refused('no switchover is waiting for a fenced source');
     await confirm(
       `--force promotes the standby without the source's confirmation. If cluster ${from} is only cut off, it could accept writes too. Are all of its members stopped?`,
       flags,
     );
-    await post(running, SWITCHOVER_PATHS.force);
+    await postAndWait(running, SWITCHOVER_PATHS.force);
   } else process.stderr.write(FOLLOWING);
   const interrupted = interruptSignal('the command was interrupted');
   return await followSwitchover(running, { from, to, count }, interrupted);
-}
-
-async function post(running: RunningSyncer, path: string, body: unknown = {}): Promise<unknown> {
-  const timeoutMs = PLAN_TIMEOUT_MS;
-  return await running.call({ method: 'POST', path, body, asOperator: true, timeoutMs });
 }
 
 function refused(reason: string): SyncerError {

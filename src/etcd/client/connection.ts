@@ -29,8 +29,8 @@ const MIN_REPEAT_MS = 100;
 const TXN = 'KV/Txn';
 const RANGE = 'KV/Range';
 export const HASH = 'Maintenance/Hash';
-/** The member reads its whole database before it responds. */
-const HASH_DEADLINE_MS = 120_000;
+/** The member reads its whole database without reporting progress. This only catches a hung disk. */
+export const HASH_DEADLINE_MS = 30 * 60_000;
 
 export interface EtcdClientOptions extends TokenOptions {
   /** In order of preference. */

@@ -37,6 +37,12 @@ export class MemberMetrics {
     return Number.isFinite(value) ? value : undefined;
   }
 
+  /** True while the member receives a leader's snapshot, or loads it. */
+  get isInstallingSnapshot(): boolean {
+    const isReceiving = /^etcd_network_snapshot_receive_inflights_total\S* [1-9]/m.test(this.#text);
+    return isReceiving || this.value('etcd_server_snapshot_apply_in_progress_total') === 1;
+  }
+
   /** True if the member has an open raft connection to this peer. */
   isConnectedTo(peerId: bigint): boolean {
     const series = `^etcd_network_active_peers\\{.*Remote="${peerId.toString(16)}"\\} [1-9]`;

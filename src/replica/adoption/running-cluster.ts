@@ -1,12 +1,21 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { pause, withTimeout } from '../../base/util/pause.ts';
+import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
-import type { ClientPort } from '../peer/client-ports.ts';
+import { type ProgressSampler, whileAdvancing } from '../../base/util/while-advancing.ts';
+import type { Context } from '../../config/context.ts';
+import {
+  APPLIED_METRIC,
+  COMMITTED_METRIC,
+  REVISION_METRIC,
+  readUnlessBusy,
+} from '../peer/applied-metrics.ts';
+import { catchUpProgress } from '../peer/catching-up.ts';
+import type { ClientPort, ClientPortsOptions } from '../peer/client-ports.ts';
 import { Adopter, type AdopterOptions } from './adopter.ts';
 import type { MemberClient, MemberClients } from './member-clients.ts';
 
-/** Timeout for each wait. After a restart, the first one includes an election. */
+/** Timeout for each wait while no member is catching up. After a restart, the first one includes an election. */
 export const TIMEOUT_MS = 30_000;
 /** A member that has started without a leader tries every 7 s to begin serving clients. */
 const START_TIMEOUT_MS = 10_000;
@@ -29,13 +38,19 @@ export class RunningCluster implements Disposable {
   readonly adopter: Adopter;
   readonly #name: string;
   readonly #logger: Logger;
+  readonly #progress: ProgressSampler;
   #clients: MemberClients | undefined;
 
   /** @param name what messages call the cluster */
-  constructor(name: string, options: AdopterOptions) {
-    this.adopter = new Adopter(options);
+  constructor(
+    name: string,
+    context: Context,
+    options: Omit<AdopterOptions & ClientPortsOptions, 'logger' | 'members'>,
+  ) {
+    this.adopter = new Adopter({ ...options, logger: context.logger });
     this.#name = name;
-    this.#logger = options.logger;
+    this.#logger = context.logger;
+    this.#progress = catchUpProgress(context, { ...options, members: options.cluster.real });
   }
 
   /** One for each member, after `logIn`. */
@@ -105,13 +120,10 @@ export class RunningCluster implements Disposable {
     work: (until: AbortSignal) => Promise<T>,
   ): Promise<T> {
     this.waitingFor = waitingFor;
-    const until = withTimeout(signal, TIMEOUT_MS);
-    try {
-      return await work(until);
-    } catch (error) {
-      if (signal.aborted || !until.aborted) throw error;
-      throw new SyncerError('STANDBY_UNREACHABLE', `timed out waiting for ${waitingFor()}`);
-    }
+    const stalled = (): Error =>
+      new SyncerError('STANDBY_UNREACHABLE', `timed out waiting for ${waitingFor()}`);
+    const progress = this.#progress;
+    return await whileAdvancing({ progress, stallMs: TIMEOUT_MS, stalled, signal }, work);
   }
 
   /** Leaves an adopted cluster without a quorum. */
@@ -150,7 +162,8 @@ export async function logInOnceStarted(
 }
 
 async function readIfFenced(member: MemberClient): Promise<FencedMember | undefined> {
-  const metrics = await member.port.metrics();
+  const metrics = await readUnlessBusy(member.port);
+  if (metrics === undefined) return undefined;
   const read = (name: string): number => {
     const value = metrics.value(name);
     if (value !== undefined) return value;
@@ -159,8 +172,8 @@ async function readIfFenced(member: MemberClient): Promise<FencedMember | undefi
       `/metrics of ${member.member.name} has no ${name}`,
     );
   };
-  const applied = read('etcd_server_proposals_applied_total');
-  const isApplying = applied < read('etcd_server_proposals_committed_total');
+  const applied = read(APPLIED_METRIC);
+  const isApplying = applied < read(COMMITTED_METRIC);
   if (isApplying || read('etcd_server_has_leader') !== 0) return undefined;
-  return { ...member, applied, revision: read('etcd_debugging_mvcc_current_revision') };
+  return { ...member, applied, revision: read(REVISION_METRIC) };
 }

@@ -59,6 +59,11 @@ export function encodePromotionMark(
   return encodeMemberAttrSet({ requestId: requestId(id), memberId: id, name, clientUrls: [] });
 }
 
+/** A name that can be told from an instance's earlier marks. The leading 0 is not one of the steps. */
+export function numberedMark(source: bigint, number: number): string {
+  return `${virtualName(source, 0)}${number}${PROMOTING_SUFFIX}`;
+}
+
 export function hasPromotionMark(members: readonly Member[]): boolean {
   return members.some(({ name }) => name.endsWith(PROMOTING_SUFFIX));
 }

@@ -27,7 +27,7 @@ export class OldSource extends RunningCluster {
   /** @param http for the old source's peer ports, like `tls` */
   constructor(context: RunContext, plan: SwitchoverPlan, http: PeerHttp, tls: TlsSource) {
     const { source: cluster, termLimit } = plan;
-    super('the old source', { cluster, termLimit, http, logger: context.logger });
+    super('the old source', context, { cluster, termLimit, http, peerTls: tls, isSource: true });
     this.#context = context;
     this.#plan = plan;
     this.#http = http;

@@ -11,6 +11,7 @@ import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { FailbackStep } from '../core/steps.ts';
 import type { ReportedOperation } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
+import { awaitSeeded } from '../peer/catching-up.ts';
 import { openPeerClient, type PeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
 import type {
   PendingFailback,
@@ -208,6 +209,8 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     // ../seeding/snapshot-supply.ts deletes the file.
     const { standbySaved } = this.#host.store.current.config.dataDir;
     while ((await standbySaved.read()) !== undefined) await pause(POLL_MS, this.#options.halt);
+    this.waitingFor = () => "the old source's members to load their snapshot";
+    await awaitSeeded(this.#host.store.current, this.plan.source, this.#options.halt);
   }
 }
 

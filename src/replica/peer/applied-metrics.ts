@@ -1,36 +1,69 @@
-import { SyncerError } from '../../base/errors/errors.ts';
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
+import { whileAdvancing } from '../../base/util/while-advancing.ts';
+import type { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 import type { ClientPort } from './client-ports.ts';
 
 export const REVISION_METRIC = 'etcd_debugging_mvcc_current_revision';
+export const APPLIED_METRIC = 'etcd_server_proposals_applied_total';
+export const COMMITTED_METRIC = 'etcd_server_proposals_committed_total';
 /** Polls become rarer during a long wait, because each one slows down the member's applying. */
 const POLL = { firstMs: 20, maxMs: 200 };
-/** Give up on a member that applies no entry for this long. */
+/** Give up on a member that is silent, or has nothing to apply, for this long. */
 const STALLED_MS = 10_000;
 
-/** Waits until a member has applied entry `index`, and then reads one of its metrics. */
+type MetricsPort = Pick<ClientPort, 'url' | 'metrics'>;
+
+/**
+ * Waits until a member has applied entry `index` and what it knew to be committed, and then reads
+ * one of its metrics. etcd reports no progress while it opens a snapshot or defragments, so a
+ * backlog may take any time. Callers must therefore not depend on a minority of the members.
+ */
 export async function readMetricAfter(
-  port: Pick<ClientPort, 'metrics'>,
+  port: MetricsPort,
   index: number,
   name: string,
   signal: AbortSignal,
 ): Promise<number> {
-  let [progress, advancedMs] = [0, performance.now()];
-  for (let polls = 1; performance.now() - advancedMs < STALLED_MS; polls += 1) {
-    const metrics = await port.metrics();
-    const applied = metrics.value('etcd_server_proposals_applied_total') ?? 0;
-    if (applied >= index) {
-      // A /metrics page is not a consistent view, so fetch it again for a value from after the index.
-      const value = (await port.metrics()).value(name);
-      if (value !== undefined) return value;
-      throw new SyncerError('STANDBY_UNREACHABLE', `its /metrics page has no ${name}`);
+  using _ = startTask(`waiting for ${port.url} to load its data and apply its log`);
+  let progress = 0;
+  const read = async (until: AbortSignal): Promise<number> => {
+    let target: number | undefined;
+    let applied = -1;
+    for (let polls = 1; ; polls += 1) {
+      const metrics = await readUnlessBusy(port);
+      until.throwIfAborted();
+      if (metrics === undefined) continue;
+      const committed = metrics.value(COMMITTED_METRIC) ?? 0;
+      target ??= Math.max(index, committed);
+      // A page is not a consistent view, so the value comes from the one after the index.
+      if (applied >= target) return requireMetric(metrics, name);
+      if (applied < committed) progress += 1;
+      applied = metrics.value(APPLIED_METRIC) ?? 0;
+      if (applied < target) await pause(Math.min(POLL.maxMs, polls * POLL.firstMs), until);
     }
-    // The applied index moves only after a whole batch of entries, but the revision moves with
-    // each. Either counts as progress.
-    const now = applied + (metrics.value(REVISION_METRIC) ?? 0);
-    if (now > progress) [progress, advancedMs] = [now, performance.now()];
-    await pause(Math.min(POLL.maxMs, polls * POLL.firstMs), signal);
-  }
+  };
   const text = `it has not applied entry ${index}, and made no progress for ${STALLED_MS / 1_000} s`;
-  throw new SyncerError('STANDBY_UNREACHABLE', text);
+  const stalled = (): Error => new SyncerError('STANDBY_UNREACHABLE', text);
+  return await whileAdvancing(
+    { progress: () => progress, stallMs: STALLED_MS, stalled, signal },
+    read,
+  );
+}
+
+/** Returns undefined after a timeout. The page needs locks that a member holds during large writes. */
+export async function readUnlessBusy(port: MetricsPort): Promise<MemberMetrics | undefined> {
+  try {
+    return await port.metrics();
+  } catch (error) {
+    if (errorText(error).includes('no response within')) return undefined;
+    throw error;
+  }
+}
+
+function requireMetric(metrics: MemberMetrics, name: string): number {
+  const value = metrics.value(name);
+  if (value !== undefined) return value;
+  throw new SyncerError('STANDBY_UNREACHABLE', `its /metrics page has no ${name}`);
 }

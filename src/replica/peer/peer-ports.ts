@@ -3,11 +3,10 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Entry, Message } from '../../etcd/wire/types.ts';
 import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
-import { formatId, type PeerHttp, peerHeaders, peerUrl } from '../../transport/peer-http.ts';
-import { PEER_VERSION, postMessage, proposalTo } from '../../transport/post-message.ts';
+import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
+import { postMessage, proposalTo } from '../../transport/post-message.ts';
 import { hasRemoved, probeStream } from '../cluster/removals.ts';
-
-const HASH_TIMEOUT_MS = 120_000;
+import { requestHash } from './hash-request.ts';
 
 /**
  * Requests to the peer ports of one cluster's members. They need neither a login nor a membership
@@ -48,10 +47,9 @@ export class PeerPorts {
 
   /** The member hashes all its keys to answer this. */
   async revisionAt(member: Member, signal: AbortSignal): Promise<number> {
-    const url = await this.#url(member, '/members/hashkv');
-    const timeout = { limitMs: HASH_TIMEOUT_MS, signal };
-    const request = Buffer.from('{"revision":0}');
-    const { status, body } = await this.http.get(url, this.#headers(0n), request, timeout);
+    const { http, clusterId } = this;
+    const url = await http.urlOf(member);
+    const { status, body } = await requestHash(http, { url, clusterId, revision: 0, signal });
     const revision = /"revision":(\d{1,15})\b/.exec(body.toString())?.[1];
     if (status === 200 && revision !== undefined) return Number(revision);
     throw new SyncerError('PEER_UNREACHABLE', `${url} returned status ${status} and no revision`);
@@ -62,7 +60,7 @@ export class PeerPorts {
    * serves this path with a linearizable read, so it also needs a leader.
    */
   async awaitApplied(member: Member): Promise<void> {
-    const url = await this.#url(member, '/downgrade/enabled');
+    const url = peerUrl(await this.http.urlOf(member), '/downgrade/enabled');
     const first = await this.http.get(url);
     // An election fails the reads that have been waiting for it.
     const { status } = first.body.includes('leader changed') ? await this.http.get(url) : first;
@@ -89,13 +87,5 @@ export class PeerPorts {
 
   async #post(member: Member, message: Message): Promise<void> {
     await postMessage(this.http, { clusterId: this.clusterId, peerUrls: [] }, member, message);
-  }
-
-  async #url(member: Member, path: string): Promise<string> {
-    return peerUrl(await this.http.urlOf(member), path);
-  }
-
-  #headers(memberId: bigint): Record<string, string> {
-    return peerHeaders({ clusterId: this.clusterId, memberId, peerUrls: [] }, PEER_VERSION);
   }
 }

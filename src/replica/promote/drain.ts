@@ -1,5 +1,7 @@
 import { SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
+import { whileAdvancing } from '../../base/util/while-advancing.ts';
 import { suggestGrace } from '../../clusters/inherited-leases/grace.ts';
 import { SOURCE_TIMEOUT_MS, sourceWaitMs } from '../../server/promotion/source-wait.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
@@ -17,8 +19,8 @@ import { assessSourceUse, describeWrite } from './source-use.ts';
 
 /** How long the source must go without direct writes before a switchover. */
 const QUIET_MS = 1_000;
-/** How long the members may take to catch up before the promotion is refused. */
-const CATCH_UP_TIMEOUT_MS = 30_000;
+/** The promotion is refused once the members have made no progress for this long. */
+const STALLED_MS = 30_000;
 /** How long to wait for lagging members once a majority has caught up. */
 const STRAGGLER_MS = 10_000;
 /**
@@ -256,16 +258,30 @@ export class Drain {
   ): Promise<void> {
     const { standby } = this.#options;
     const startedMs = performance.now();
-    for (;;) {
-      const waitedMs = performance.now() - startedMs;
-      if (standby.confirmed >= index && isDone(waitedMs >= stragglerMs)) return;
-      if (waitedMs >= CATCH_UP_TIMEOUT_MS) {
-        this.#requireQuorum();
-        if (!this.#isSourceReachable) this.#requireSnapshot();
-        const text = `the standby members did not catch up with source index ${index} in time`;
-        throw this.#options.recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
+    const from = Math.min(standby.confirmed, index);
+    using task = startTask('sending the standby its last entries', 'entries', index - from);
+    const progress = (): string | undefined =>
+      standby.hasQuorum && standby.confirmed < index
+        ? `${standby.confirmed} ${standby.snapshotBytes}`
+        : undefined;
+    const text = `the standby members did not catch up with source index ${index}, and made no progress for ${STALLED_MS / 1_000} s`;
+    const stall = new SyncerError('PROMOTE_INCONSISTENT', text);
+    const wait = async (until: AbortSignal): Promise<void> => {
+      while (
+        !(standby.confirmed >= index && isDone(performance.now() - startedMs >= stragglerMs))
+      ) {
+        until.throwIfAborted();
+        task.report(Math.max(0, Math.min(standby.confirmed, index) - from));
+        await standby.waitForProgress(STALLED_MS, until);
       }
-      await standby.waitForProgress(CATCH_UP_TIMEOUT_MS - waitedMs, signal);
+    };
+    try {
+      await whileAdvancing({ progress, stallMs: STALLED_MS, stalled: () => stall, signal }, wait);
+    } catch (error) {
+      if (error !== stall) throw error;
+      this.#requireQuorum();
+      if (!this.#isSourceReachable) this.#requireSnapshot();
+      throw this.#options.recordBlocker(stall);
     }
   }
 

@@ -49,7 +49,7 @@ import type { Promotable, TransferHooks } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { saveFirstBase } from './standby-base.ts';
 import { checkStandbyCompaction } from './standby-compaction.ts';
-import { readRevisionAfter } from './standby-revision.ts';
+import { findApplied, readStandbyRevision } from './standby-revision.ts';
 
 const FAILURE_CHECK_MS = 250;
 /** Without the standby's size, a skip is as safe, but may take longer. */
@@ -119,6 +119,12 @@ export class PromotableStandby implements Promotable {
 
   get confirmedByAll(): number {
     return this.#session.node.leader.confirmedByAll;
+  }
+
+  get snapshotBytes(): number {
+    const { cluster, sender, seeder } = this.#session;
+    const sent = cluster.real.map(({ id }) => sender.transferTo(id)?.sentBytes ?? 0);
+    return sent.reduce((sum, bytes) => sum + bytes, seeder.progress?.done ?? 0);
   }
 
   get testClient(): string | undefined {
@@ -303,10 +309,8 @@ export class PromotableStandby implements Promotable {
     return revision;
   }
 
-  async standbyRevision(): Promise<number> {
-    const { clientPorts, node, hashes } = this.#session;
-    const revision = await readRevisionAfter(this.#context, clientPorts, node.leader.lastIndex);
-    return revision ?? (await hashes.highestRevision());
+  async standbyRevision(signal = this.#session.ended): Promise<number> {
+    return await readStandbyRevision(this.#context, this.#session, this.#hasMarked, signal);
   }
 
   async hasCorruptAlarm(): Promise<boolean> {
@@ -389,7 +393,9 @@ export class PromotableStandby implements Promotable {
         revision => this.#buildSkipRound(revision),
         until,
       );
-      await node.promotion.resetWatches(until);
+      const hasSnapshot = await node.promotion.resetWatches(until);
+      // A member that is loading the snapshot cannot campaign, which would look like a stall.
+      if (hasSnapshot) await findApplied(this.#context, this.#session, until);
       await loading;
       if (cause === 'promotion' && this.ending?.kind === 'promotion')
         await this.#announcement.inspectData(until);
@@ -494,7 +500,7 @@ export class PromotableStandby implements Promotable {
 
   #awaitRevision(signal: AbortSignal): Promise<number> {
     const { logger } = this.#context;
-    return retry(() => this.standbyRevision(), { logger, signal, what: 'skip revisions' });
+    return retry(() => this.standbyRevision(signal), { logger, signal, what: 'skip revisions' });
   }
 
   async #buildSkipRound(revision: number): Promise<SkipRound> {

@@ -33,6 +33,8 @@ export interface Promotable {
   readonly confirmed: number;
   /** The last source entry that all connected members have. */
   readonly confirmedByAll: number;
+  /** Changes while a snapshot for the members is downloaded or sent. */
+  readonly snapshotBytes?: number;
   /** True with --forward-writes. */
   readonly forwardsWrites: boolean;
   /** A warning, if a client of the last rehearsal seems to be running still. */
@@ -105,7 +107,7 @@ export interface Promotable {
   proveReady(signal: AbortSignal): Promise<readonly Problem[]>;
   sourceRevision(): Promise<number>;
   /** If their client ports are unreachable, members have to read all their keys to answer this. */
-  standbyRevision(): Promise<number>;
+  standbyRevision(signal?: AbortSignal): Promise<number>;
   /** Rejects if the standby's client ports are unreachable. */
   hasCorruptAlarm(): Promise<boolean>;
   /**

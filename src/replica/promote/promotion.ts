@@ -230,7 +230,7 @@ export class ReplicaPromotion implements Promotion {
         if (this.request.dryRun) {
           // Keep this abortable: a real promotion cancels the dry run, and must not wait for the
           // members to read all their keys.
-          const read = (): Promise<number> => orAborted(standby.standbyRevision(), signal);
+          const read = (): Promise<number> => orAborted(standby.standbyRevision(signal), signal);
           if (!this.#drain.isSourceReachable) await this.#readRevision(read);
           await this.#checkAlarm(signal);
           this.#extraWarnings.push(...(await compactionWarnings));

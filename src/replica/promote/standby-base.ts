@@ -6,8 +6,8 @@ import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
 import { readDatabase } from '../../etcd/bbolt/patched-database.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { oldestMinorVersion } from '../cluster/versions.ts';
+import { awaitServing } from '../peer/catching-up.ts';
 import { type ClientPort, ClientPorts, tryEachPort } from '../peer/client-ports.ts';
-import { PeerPorts } from '../peer/peer-ports.ts';
 import type { SnapshotOrigin } from '../seeding/seeder.ts';
 import { type StandbyIdentity, writeStandbyDatabase } from '../seeding/standby-database.ts';
 import type { ReplicaSession } from '../session/session.ts';
@@ -39,13 +39,22 @@ export async function saveFirstBase(
 
 /** The undo would copy one member's divergence to all, and only the source can say which is right. */
 async function compareMembers(
-  { logger }: Context,
-  { clientPorts, cluster, hashes }: ReplicaSession,
+  context: Context,
+  session: ReplicaSession,
   members: readonly Member[],
 ): Promise<string | undefined> {
   if (members.length < 2) return undefined;
-  const ports = new PeerPorts(clientPorts.http, cluster.clusterId, logger);
-  return await hashes.findDisagreement(members, member => ports.awaitApplied(member));
+  return await session.hashes.findDisagreement(members, member =>
+    catchUp(context, session, member),
+  );
+}
+
+function catchUp(
+  context: Context,
+  { clientPorts, cluster, ended }: ReplicaSession,
+  member: Member,
+): Promise<void> {
+  return awaitServing(context, { ...clientPorts, clusterId: cluster.clusterId }, member, ended);
 }
 
 /** Returns the reasons if every member has failed. */
@@ -74,9 +83,9 @@ async function saveFrom(
   member: Member,
   signal: AbortSignal,
 ): Promise<void> {
-  const { clientPorts, cluster, seeder } = session;
+  const { clientPorts, seeder } = session;
   // The log may no longer have the entries that a lagging member has yet to apply.
-  await new PeerPorts(clientPorts.http, cluster.clusterId, context.logger).awaitApplied(member);
+  await catchUp(context, session, member);
   const convert = async (file: string): Promise<void> => {
     await relabel(file, await sourceIdentityOf(file, session), signal);
     // A difference that was known earlier has refused the rehearsal.

@@ -2,8 +2,9 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { pause } from '../../base/util/pause.ts';
-import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
+import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { findRevisionDifference } from '../core/readiness.ts';
+import { requestHash } from '../peer/hash-request.ts';
 
 /**
  * Delays between a compaction and the attempts to compare its hash. Members compact in the
@@ -11,8 +12,6 @@ import { findRevisionDifference } from '../core/readiness.ts';
  */
 const AFTER_COMPACTION_MS = [10_000, 40_000, 160_000];
 const POLL_MS = 1_000;
-/** Timeout for a hash request, for which a member may have to read all its keys. */
-const HASH_TIMEOUT_MS = 120_000;
 /** How long to wait for the remaining members once a majority has responded, since one may hang. */
 const STRAGGLER_MS = 3_000;
 /** How long to wait for a standby member to reach the revision being compared. */
@@ -107,9 +106,8 @@ export class HashChecker {
    * respond, unless it has cached the hash of the last known compaction. Throws STANDBY_UNREACHABLE
    * unless a majority responds.
    */
-  async highestRevision(): Promise<number> {
+  async highestRevision(members = this.#options.standby.members()): Promise<number> {
     const { standby } = this.#options;
-    const members = standby.members();
     const fetchHash = async (member: Member): Promise<Hash> =>
       await this.#fetchHash(standby, member, this.#lastCompaction.revision).catch(() =>
         this.#fetchHash(standby, member, 0),
@@ -369,14 +367,8 @@ export class HashChecker {
     member: Member,
     revision: number,
   ): Promise<Hash> {
-    const url = peerUrl(await http.urlOf(member), '/members/hashkv');
-    const headers = { 'X-Etcd-Cluster-ID': formatId(clusterId) };
-    const request = Buffer.from(JSON.stringify({ revision }));
-    const { signal } = this.#options;
-    const { status, body } = await http.get(url, headers, request, {
-      limitMs: HASH_TIMEOUT_MS,
-      signal,
-    });
+    const [url, { signal }] = [await http.urlOf(member), this.#options];
+    const { status, body } = await requestHash(http, { url, clusterId, revision, signal });
     const text = body.toString('utf8');
     if (status !== 200) throw new Error(`${url} returned status ${status}: ${text.trim()}`);
     const { hash, compact_revision = 0, header } = JSON.parse(text);

@@ -18,6 +18,7 @@ import {
   type Needed,
   type Problem,
 } from '../core/readiness.ts';
+import { awaitServing } from '../peer/catching-up.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { HashChecker } from './hash-checker.ts';
@@ -306,7 +307,7 @@ export class Readiness {
         beforeSource: member => this.#preloadSource(member).catch(skipPreload),
         beforeStandby: async member => {
           await inspectors[members.indexOf(member)]?.preloadDatabase().catch(skipPreload);
-          await this.#peers.awaitApplied(member);
+          await awaitServing(this.#context, this.#parts.standby, member, this.#parts.signal);
         },
       });
       if (difference !== undefined) await this.#setDifference(difference);

@@ -2,6 +2,7 @@ import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { required } from '../../base/util/required.ts';
+import type { ProgressSampler } from '../../base/util/while-advancing.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import { PEER_VERSION } from '../../transport/post-message.ts';
@@ -25,6 +26,8 @@ export class Channel implements Disposable {
   /** The last virtual member to be removed. An instance is also least likely to be using it. */
   readonly self: Member;
   readonly signal: AbortSignal;
+  /** See `catchUpProgress`. */
+  readonly progress: ProgressSampler;
   readonly listeners = new Set<(message: Message) => void>();
   /** The proposals that the members have forwarded, until a leader takes them. */
   readonly proposals = new HeldRequests<Message>();
@@ -33,9 +36,15 @@ export class Channel implements Disposable {
   readonly #closed = new AbortController();
   #lostStreams = 0;
 
-  constructor(survey: Survey, logger: Logger, signal: AbortSignal) {
+  constructor(
+    survey: Survey,
+    logger: Logger,
+    signal: AbortSignal,
+    progress: ProgressSampler = () => undefined,
+  ) {
     const { ports, responding, remaining } = survey;
     this.survey = survey;
+    this.progress = progress;
     this.self = required(remaining.at(-1), 'a virtual member');
     this.signal = AbortSignal.any([signal, this.#closed.signal]);
     const connect = (member: Member): PostingLink =>

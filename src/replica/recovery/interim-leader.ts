@@ -1,9 +1,11 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
+import { startTask } from '../../base/tasks.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
+import { whileAdvancing } from '../../base/util/while-advancing.ts';
 import { type Entry, EntryType, type Message, MessageType } from '../../etcd/wire/types.ts';
 import { quorumOf } from '../core/adoption.ts';
 import type { HeldRequests } from '../core/held-requests.ts';
@@ -20,8 +22,8 @@ const HEARTBEAT_MS = 100;
 const RESEND_MS = 2_000;
 /** The leadership counts as lost when most members have been silent for this long. */
 const SILENCE_MS = 5_000;
-/** The limit for a majority to store or apply what it was sent. */
-const PROGRESS_MS = 120_000;
+/** Long, because a member's progress is invisible if its client port is unreachable. */
+const STALLED_MS = 120_000;
 const BATCH_ENTRIES = 5_000;
 /** The limit for the members' own requests, such as logins. Later ones wait for the next leader. */
 const MAX_REQUEST_BYTES = 4 * 1024 * 1024;
@@ -110,19 +112,22 @@ export class InterimLeader implements Disposable {
   }
 
   async #awaitApplied(): Promise<Member> {
-    const { signal, lastIndex } = this;
-    const wait = { signal, timeoutMs: PROGRESS_MS };
-    if (!(await this.#advanced.until(() => this.#commit >= lastIndex, wait)))
-      throw new Setback('most members do not store new entries');
-    const deadlineMs = performance.now() + PROGRESS_MS;
-    for (;;) {
-      try {
-        return await this.#atMajority(member => this.channel.survey.ports.awaitApplied(member));
-      } catch (error) {
-        if (performance.now() >= deadlineMs) throw error;
-        await pause(HEARTBEAT_MS, signal);
+    using _ = startTask('waiting for the standby to load its data and apply its log');
+    const { signal, lastIndex, channel } = this;
+    let reason = 'most members do not store new entries';
+    const progress = async (): Promise<string> =>
+      `${Math.min(this.#commit, lastIndex)} ${await channel.progress()}`;
+    const stalled = (): Error => new Setback(reason);
+    return await whileAdvancing({ progress, stallMs: STALLED_MS, stalled, signal }, async until => {
+      await this.#advanced.until(() => this.#commit >= lastIndex, { signal: until });
+      for (; ; await pause(HEARTBEAT_MS, until)) {
+        try {
+          return await this.#atMajority(member => channel.survey.ports.awaitApplied(member));
+        } catch (error) {
+          reason = errorText(error);
+        }
       }
-    }
+    });
   }
 
   /** Returns the member at which `work` succeeded first. */

@@ -258,7 +258,7 @@ export class StandbyPreparation {
     const { channel, signal } = this.#leader;
     const options = { ...this.#options.clientPorts, members: [member] };
     return (
-      (await readRevisionAfter(this.#context, options, this.#leader.lastIndex)) ??
+      (await readRevisionAfter(this.#context, options, this.#leader.lastIndex, signal)) ??
       (await channel.survey.ports.revisionAt(member, signal))
     );
   }

@@ -30,6 +30,7 @@ import type { ReplicaPromotionStep } from '../core/steps.ts';
 import { isStandbyLog } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
+import { catchUpProgress } from '../peer/catching-up.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { detectKubernetesOffline, warnIfClosed } from '../promote/primary-entry.ts';
@@ -265,7 +266,12 @@ export class ReplicaStandbyPromotion {
   ): Promise<Successor | undefined> {
     const { logger } = this.#context;
     this.#step = 'ending replication';
-    using channel = new Channel(survey, logger, signal);
+    using channel = new Channel(
+      survey,
+      logger,
+      signal,
+      catchUpProgress(this.#context, clientPorts),
+    );
     const lead = await takeLead(channel, () => {
       this.#ledSinceMs = undefined;
     });

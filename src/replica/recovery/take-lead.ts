@@ -2,6 +2,7 @@ import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { required } from '../../base/util/required.ts';
+import { whileAdvancing } from '../../base/util/while-advancing.ts';
 import { message as raftMessage } from '../../etcd/wire/raft-message.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import { CAMPAIGN_TRANSFER } from '../../raft/vote.ts';
@@ -26,8 +27,8 @@ import { isMajority, namesOf } from './members.ts';
 const { App, AppResp, HeartbeatResp, PreVote, PreVoteResp, TimeoutNow, Vote, VoteResp } =
   MessageType;
 const RESPONSE_MS = 1_000;
-/** A member that is far behind needs a snapshot. */
-const COPY_MS = 600_000;
+/** A member that is far behind needs a snapshot, whose progress only its client port shows. */
+const COPY_STALLED_MS = 600_000;
 /** A member answers nothing while it installs one. */
 const INSTALL_MS = 15_000;
 const COPY_TICK_MS = 50;
@@ -146,28 +147,36 @@ async function copyLog(channel: Channel, best: MemberLog, term: number): Promise
   };
   const isHeartbeat = (message: Message): boolean =>
     message.type === MessageType.Heartbeat && message.term === term;
-  const deadlineMs = performance.now() + COPY_MS;
+  const isAnyInstalling = async (): Promise<boolean> => {
+    const before = await channel.progress();
+    return (await channel.progress()) !== before;
+  };
   let isCopying = true;
   const awaitCopy = async (member: Member): Promise<void> => {
     const probe = { type: App, term, index, logTerm: best.term };
     const isAnswer = ({ type }: Message): boolean => type === AppResp;
-    while (isCopying && performance.now() < deadlineMs) {
+    while (isCopying) {
       if (!(await channel.ask(leader, undefined, isHeartbeat, RESPONSE_MS))) break;
       if (member === leader) return;
       const answer = await channel.ask(member, probe, isAnswer, INSTALL_MS);
-      if (answer === undefined) break;
-      if (!answer.reject && answer.index === index) return;
+      if (answer === undefined && !(await isAnyInstalling())) break;
+      if (answer?.index === index && !answer.reject) return;
     }
     throw new Setback(`${namesOf([member])} has not received the log of ${namesOf([leader])}`);
   };
   const timer = setInterval(support, COPY_TICK_MS);
   support();
-  const results = await mostSettled(responding.map(awaitCopy), RESPONSE_MS);
-  clearInterval(timer);
-  isCopying = false;
+  const stalled = (): Error => new Setback('most members are still behind');
+  const results = await whileAdvancing(
+    { progress: channel.progress, stallMs: COPY_STALLED_MS, stalled },
+    () => mostSettled(responding.map(awaitCopy), RESPONSE_MS),
+  ).finally(() => {
+    clearInterval(timer);
+    isCopying = false;
+  });
   const failures = results.filter(result => result.status === 'rejected');
   if (!isMajority(results.length - failures.length, channel.survey))
-    throw failures[0]?.reason ?? new Setback('most members are still behind');
+    throw failures[0]?.reason ?? stalled();
   // Without the virtual members, it would not have needed their acknowledgements.
   const listed = await ports.listAt(leader);
   if (!remaining.every(({ id }) => listed.some(member => member.id === id)))

@@ -2,7 +2,7 @@ import { rm } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { pause } from '../../base/util/pause.ts';
+import { pause, startRepeating } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
 import { findObjection, guardOverwrite, type Objection } from '../../clusters/overwrite/guard.ts';
@@ -21,6 +21,7 @@ import type { Operation, OperationOutcome } from '../core/step-runner.ts';
 import type { UndoStep } from '../core/undo.ts';
 import type { ReportedOperation } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
+import { awaitSeeded } from '../peer/catching-up.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { nextStandbyEpoch } from '../promote/primary-entry.ts';
@@ -270,11 +271,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
 
   #connect(absentCount: number): RunningCluster {
     const { promotion, pending } = this.#options;
-    const { http } = required(this.#peers, "the standby's peer client");
+    const { http, tls: peerTls } = required(this.#peers, "the standby's peer client");
     const cluster = { ...pending, clusterId: promotion.standby };
-    const { logger } = this.#context;
-    const { termLimit } = pending;
-    return new RunningCluster('the standby', { cluster, termLimit, absentCount, http, logger });
+    const options = { cluster, termLimit: pending.termLimit, absentCount, http, peerTls };
+    return new RunningCluster('the standby', this.#context, options);
   }
 
   async #adopt(signal: AbortSignal): Promise<void> {
@@ -411,12 +411,28 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
       if (await this.#yieldToFailover()) return 'refused';
       await pause(POLL_MS, halt);
     }
+    await this.#awaitLoaded();
     if (this.undoes === 'rehearsal') return undefined;
     this.waitingFor = () => 'the source to store the primary record';
     const epoch = this.#epoch ?? pending.startedMs;
     const record = { ...this.#roles, epoch, cause: 'undo', isOpen: true } as const;
     await announceUndo(this.#context, record, this.#options);
     return undefined;
+  }
+
+  /** A failover does not wait here, because the members' reads need the source. */
+  async #awaitLoaded(): Promise<void> {
+    const { promotion, pending, isFailoverRequested, halt } = this.#options;
+    if (isFailoverRequested()) return;
+    this.waitingFor = () => "the standby's members to load their snapshot";
+    const failover = new AbortController();
+    await using _ = startRepeating(async () => isFailoverRequested() && failover.abort(), POLL_MS);
+    const standby = { clusterId: promotion.standby, real: pending.real };
+    await awaitSeeded(this.#context, standby, AbortSignal.any([halt, failover.signal])).catch(
+      (error: unknown) => {
+        if (!failover.signal.aborted) throw error;
+      },
+    );
   }
 
   /** Without a base, a failover needs the standby's own data. Returns true if that is untouched. */

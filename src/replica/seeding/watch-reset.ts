@@ -4,6 +4,8 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { requireFreeSpace, syncDirectory } from '../../base/util/files.ts';
+import { mostSettled } from '../../base/util/most-settled.ts';
+import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
@@ -27,6 +29,8 @@ import type { SnapshotSender } from './snapshot-sender.ts';
 const STALLED_MS = 10_000;
 /** The disk may be full after a rehearsal, except for the ballast's room. This is for the patch. */
 const REHEARSAL_RESERVE_BYTES = 8 * 1024 ** 2;
+/** How long to wait for the other members once a majority has applied the log. */
+const STRAGGLER_MS = 10_000;
 const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 
 /** See `PromotionRecord`. */
@@ -107,9 +111,7 @@ export class WatchReset {
     try {
       using ports = new ClientPorts(this.#context, clientPorts);
       const byMember = await ports.find();
-      const watchers = await Promise.all(
-        members.map((member, i) => this.#countWatches(member, byMember[i]?.[0], index, signal)),
-      );
+      const watchers = await this.#countAtEach(members, byMember, index, signal);
       // Under a CORRUPT alarm, the members have rejected the entries that raise the revision. The
       // snapshot raises it anyway, so it is needed even without watches.
       const isIdle = watchers.every(count => count === 0) && jump === 0;
@@ -162,6 +164,22 @@ export class WatchReset {
   async clear(): Promise<void> {
     await rm(this.#options.file, { force: true });
     await this.#options.sender.clear();
+  }
+
+  /** A minority may never get through its backlog. Its counts are then unknown. */
+  async #countAtEach(
+    members: readonly Member[],
+    ports: readonly (readonly ClientPort[])[],
+    index: number,
+    signal: AbortSignal,
+  ): Promise<readonly (number | undefined)[]> {
+    const done = new AbortController();
+    const until = AbortSignal.any([signal, done.signal]);
+    const counts = members.map((each, i) => this.#countWatches(each, ports[i]?.[0], index, until));
+    const known = counts.map(async count => required(await count, 'the number of watches'));
+    await mostSettled(known, STRAGGLER_MS);
+    done.abort();
+    return await Promise.all(counts);
   }
 
   /** Returns undefined, and logs the reason, if the watches cannot be counted. */

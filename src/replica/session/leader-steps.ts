@@ -142,17 +142,19 @@ export class LeaderSteps {
   /**
    * Cancels the watches that are open at the members, so that their clients list again (see
    * watch-reset.ts). Call it after `skipRevisions`. Client writes are queued until this is done.
+   * Returns true if the members get a snapshot for it.
    */
-  async resetWatches(signal: AbortSignal): Promise<void> {
-    if (!this.#leader.isResetDue) return;
+  async resetWatches(signal: AbortSignal): Promise<boolean> {
+    if (!this.#leader.isResetDue) return this.#leader.beginsWithReset;
     this.#host.holdWrites();
     await this.#waitUntilCaughtUp(signal);
-    if (this.#host.isTransferringLeadership()) return;
+    if (this.#host.isTransferringLeadership()) return false;
     const hasSnapshot = await this.#options.watchReset.prepare(this.#leader.lastIndex, signal);
     this.#host.handleReady(this.#leader.decideReset(hasSnapshot));
     const isResetDecided = (): boolean =>
       !this.#leader.isResetDue || this.#host.isTransferringLeadership();
     await this.#host.stepped.until(isResetDecided, { signal });
+    return hasSnapshot;
   }
 
   /**

@@ -19,6 +19,7 @@ import {
 } from '../core/adoption-guards.ts';
 import { encodeName } from '../core/claim.ts';
 import { HeldRequests } from '../core/held-requests.ts';
+import { catchUpProgress } from '../peer/catching-up.ts';
 import { type ClientPort, ClientPorts } from '../peer/client-ports.ts';
 import { countWatchers } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
@@ -93,7 +94,8 @@ export async function saveStandby(
   const { logger } = context;
   const attempt = async (): Promise<void> => {
     const survey = await surveyCluster(http, urlsOf(real, 'peerUrls'), logger);
-    using channel = new Channel(survey, logger, signal);
+    const progress = catchUpProgress(context, { members: real, http, peerTls });
+    using channel = new Channel(survey, logger, signal, progress);
     const lead = await takeLead(channel, () => undefined);
     if (lead === 'led') throw new Setback("the standby's members follow another leader");
     if (lead === 'own-log') {

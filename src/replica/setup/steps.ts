@@ -51,12 +51,13 @@ export class Adoption implements Steps {
 
   /** @param halt aborted when this process must stop working on the adoption */
   constructor(context: Context, record: AdoptionRecord, peers: PeerClient, halt: AbortSignal) {
-    const { config, logger } = context;
+    const { config } = context;
+    const { http, tls: peerTls } = peers;
     this.#context = context;
     this.#record = record;
     this.#peers = peers;
     this.#halt = halt;
-    this.#cluster = new RunningCluster('the destination', { ...record, http: peers.http, logger });
+    this.#cluster = new RunningCluster('the destination', context, { ...record, http, peerTls });
     this.#folder = config.dataDir.overwrittenFolder(new Date(record.startedMs));
     // The operator has confirmed what a command found then, not what `run` may find much later.
     this.afterCrash = record.kind === 'automatic' ? 'start-again' : 'roll-back';

@@ -3,6 +3,7 @@ import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.
 import type { Position } from '../../base/model/position.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
+import { whileAdvancing } from '../../base/util/while-advancing.ts';
 import type { RunContext } from '../../config/context.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { encodeAddition } from '../../etcd/wire/conf-change.ts';
@@ -157,13 +158,19 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     await this.#fencer.connect(ADOPT_TIMEOUT_MS, signal);
     this.#nextSource = await openNextSource(this.#next, this.plan.standby, signal);
     // Clients will wait for whatever the standby still lacks at the fence.
-    const { link, log } = this.#session;
+    const { link, log, node } = this.#session;
+    this.waitingFor = () => "the source's commit index";
     const index = await link.readIndex(ADOPT_TIMEOUT_MS, signal);
-    const last = Math.max(index ?? Number.POSITIVE_INFINITY, log.lastIndex);
+    if (index === undefined) throw this.#timeout();
+    const last = Math.max(index, log.lastIndex);
     // A member syncs its commit index only with an entry. Without one more, a member that restarts
     // behind the fence would forget the last virtual member, and could never be led.
     void this.#adopter.proposeNames();
-    await this.#catchUp(last + 1, ADOPT_TIMEOUT_MS, signal);
+    const progress = (): number => Math.min(node.leader.confirmedByAll, last);
+    await whileAdvancing(
+      { progress, stallMs: ADOPT_TIMEOUT_MS, stalled: () => this.#timeout(), signal },
+      until => this.#catchUp(last + 1, Number.POSITIVE_INFINITY, until),
+    );
     await this.#requireNoForeignChange(last + 1);
     await this.#requireReady(signal);
   }

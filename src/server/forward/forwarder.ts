@@ -11,6 +11,7 @@ import type { ClusterIds } from '../same-clusters.ts';
 import { identify, identifyRoute } from './identify.ts';
 
 export const FORWARD_PATH = '/v1/forward';
+export const MAX_FORWARDED_MS = 3_600_000;
 /** A repair request can have 4 MiB. */
 const MAX_BODY_BYTES = 5 * 1024 * 1024;
 /** A command that follows an operation polls far more often than this. */
@@ -24,7 +25,7 @@ const FORWARDED = z.strictObject({
     .string()
     .regex(/^\/(status|v1\/(promote|switchover|failback|repair|auth)(\/[a-z-]+){0,2})$/),
   body: z.unknown().optional(),
-  timeout_ms: z.number().int().min(1).max(3_600_000),
+  timeout_ms: z.number().int().min(1).max(MAX_FORWARDED_MS),
 });
 
 export type Forwarded = z.infer<typeof FORWARDED>;

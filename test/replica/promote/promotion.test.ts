@@ -385,6 +385,20 @@ test('a queued promotion that times out names the cause, and an interrupted one 
   await advanceUntil(() => queue.current?.status?.step === 'done', 'the promotion');
 });
 
+test.each([
+  [50, { step: 'done' }],
+  [40, { step: 'refused', error: { message: expect.stringContaining('no progress for 30 s') } }],
+])('a failover waits while the members advance (up to entry %i of 50)', async (last, expected) => {
+  useFakeClock();
+  const standby = Object.defineProperty(new CaughtUpStandby(0), 'confirmed', {
+    get: () => Math.min(last, Math.floor(performance.now() / 2_000)),
+  });
+  standby.waitForProgress = () => new Promise(resolve => setTimeout(resolve, 1_000));
+  const status = promote(standby, true);
+  await vi.advanceTimersByTimeAsync(150_000);
+  expect(await status).toMatchObject(expected);
+});
+
 test('a dry run neither blocks a promotion nor cancels it', async () => {
   const { queue } = promoterOf(new CaughtUpStandby(10));
   const real = { ...FINISH_REQUEST, acceptLoss: false };

@@ -18,6 +18,7 @@ import { QUIET_MS } from './rehearsal.ts';
 import { Resizer } from './resize.ts';
 import { BEGIN, randomSchedule } from './schedule.ts';
 import { type SleepPoint, sleepThroughOperations } from './sleeper.ts';
+import { SLOW_MEMBERS } from './slow-members.ts';
 import type { World } from './world.ts';
 
 /** Scripts for orders of events that random schedules rarely produce, or cannot judge. */
@@ -87,6 +88,8 @@ export const SCENARIOS = {
   },
 
   'lost-member': loseMemberForGood,
+
+  ...SLOW_MEMBERS,
 
   'forgotten-removals': async (world: World): Promise<void> => {
     const { operator } = await setUp(world, 1, 1, 3);

@@ -25,6 +25,8 @@ export class ClientWrites {
   readonly [Symbol.dispose] = nothing;
 }
 
+export const clientsFile = (): unknown => ({ load: async () => undefined });
+
 export class ClientWatch {
   readonly clients = { registrations: [], locks: [], leaders: [], applications: [] };
   readonly start = nothing;

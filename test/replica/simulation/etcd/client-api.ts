@@ -94,6 +94,7 @@ const METHODS: Readonly<Record<string, Method>> = {
 /** A member's client port. It responds only once the member has published its attributes. */
 export async function handleClientRequest(member: ModelMember, exchange: Exchange): Promise<void> {
   const { request, body, response } = exchange;
+  if (member.isFirewalled) return;
   await member.requests.until(() => member.requests.hasPublished);
   if (request.url === '/metrics') return response.end(metricsOf(member));
   if (request.method === 'GET') return response.writeHead(404).end();
@@ -157,6 +158,7 @@ etcd_server_has_leader ${Number(member.hasLeader)}
 etcd_server_is_leader ${Number(member.leading !== undefined)}
 etcd_server_proposals_applied_total ${member.applied}
 etcd_server_proposals_committed_total ${member.log.commit}
+etcd_server_snapshot_apply_in_progress_total ${Number(member.isLoading)}
 etcd_server_quota_backend_bytes ${QUOTA_BYTES}
 etcd_mvcc_db_total_size_in_bytes ${DATABASE_BYTES}
 etcd_debugging_mvcc_current_revision ${member.state.revision}

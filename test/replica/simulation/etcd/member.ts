@@ -35,6 +35,13 @@ const { App, AppResp, Heartbeat, HeartbeatResp, PreVote, PreVoteResp, Prop, Snap
 export class ModelMember extends Host {
   /** etcd may open its streams to the URLs in its snapshot, which later entries have changed. */
   dialsBeforeReplay = false;
+  /** How long it takes to load a snapshot. Meanwhile it acknowledges entries, and shows its old data. */
+  loadMs = 0;
+  isLoading = false;
+  /** If set, it applies only one client write in this time. */
+  writeMs = 0;
+  /** True if a firewall drops the connections to its client port. */
+  isFirewalled = false;
   readonly id: bigint;
   readonly cluster: Cluster;
   transport = new MemberTransport(this);
@@ -201,7 +208,7 @@ export class ModelMember extends Host {
   /** raft.hup, with raft.hasUnappliedConfChanges. */
   hup(isForced: boolean): void {
     // raft.promotable. A member that has just joined has no configuration yet.
-    if (!this.membership.voters.includes(this.id) || this.#isJoining) return;
+    if (!this.membership.voters.includes(this.id) || this.#isJoining || this.isLoading) return;
     const unapplied = this.log.slice(this.applied, this.log.commit);
     if (unapplied.some(({ type }) => type === EntryType.ConfChange)) return;
     this.#campaign(this.cluster.hasPreVote && !isForced, isForced);
@@ -316,11 +323,19 @@ export class ModelMember extends Host {
     this.#world.invariants.snapshotNeeded(this);
     this.log = new RaftLog({ index, term });
     this.#snapshot = state;
-    this.#loadSnapshot();
     this.sync();
+    this.isLoading = true;
+    const load = (): void => {
+      if (this.#snapshot !== state) return;
+      this.#loadSnapshot();
+      this.#scheduleApply();
+    };
+    if (this.loadMs === 0) load();
+    else this.after(this.loadMs, load);
   }
 
   #loadSnapshot(): void {
+    this.isLoading = false;
     this.applied = this.log.base.index;
     this.state = this.#snapshot;
     this.transport.updatePeers();
@@ -336,11 +351,12 @@ export class ModelMember extends Host {
     this.#isApplying = true;
     const { network, dice } = this.#world;
     const delayMs = dice.roll(dice.chance(network.faultRate) ? 1_500 : 6);
-    this.after(delayMs, () => this.#apply());
+    this.after(delayMs + this.writeMs, () => this.#apply());
   }
 
   #apply(): void {
     this.#isApplying = false;
+    if (this.isLoading) return;
     for (const entry of this.log.slice(this.applied, this.log.commit)) {
       const before = this.state;
       const outcome = applyEntry(before, entry);
@@ -348,11 +364,13 @@ export class ModelMember extends Host {
       this.state = outcome.state;
       this.#world.invariants.applied(this, entry, before);
       this.requests.applied(outcome.requestId, outcome);
+      if (this.writeMs > 0 && this.state.lastWrite !== before.lastWrite) break;
       if (entry.type !== EntryType.ConfChange) continue;
       this.transport.updatePeers();
       this.leading?.switchToConfig();
       if (entry.index > this.#syncedCommit) this.#world.note('unsynced membership change', this);
     }
+    this.#scheduleApply();
     this.requests.changed.notify();
   }
 }

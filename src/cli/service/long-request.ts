@@ -1,0 +1,21 @@
+import { SyncerError } from '../../base/errors/errors.ts';
+import { responsesTo, whileAdvancing } from '../../base/util/while-advancing.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
+import { MAX_FORWARDED_MS } from '../../server/forward/forwarder.ts';
+
+const SILENCE_MS = 60_000;
+
+/** Posts an admin request that may read a whole database, and waits while the service responds. */
+export async function postAndWait(
+  running: RunningSyncer,
+  path: string,
+  body: unknown = {},
+): Promise<unknown> {
+  const progress = responsesTo(() => running.call({ path: '/status' }));
+  const text = `${running.url}${path}: no response within ${SILENCE_MS / 1_000} s`;
+  const stalled = (): Error => new SyncerError('STATUS_UNREACHABLE', text);
+  const timeoutMs = MAX_FORWARDED_MS;
+  return await whileAdvancing({ progress, stallMs: SILENCE_MS, stalled }, signal =>
+    running.call({ method: 'POST', path, body, asOperator: true, timeoutMs, signal }),
+  );
+}

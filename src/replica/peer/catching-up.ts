@@ -1,0 +1,95 @@
+import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import { startTask } from '../../base/tasks.ts';
+import { mostSettled } from '../../base/util/most-settled.ts';
+import { pause } from '../../base/util/pause.ts';
+import { type ProgressSampler, whileAdvancing } from '../../base/util/while-advancing.ts';
+import type { Context } from '../../config/context.ts';
+import { formatId } from '../../transport/peer-http.ts';
+import { APPLIED_METRIC, COMMITTED_METRIC, REVISION_METRIC } from './applied-metrics.ts';
+import { type ClientPort, ClientPorts, type ClientPortsOptions } from './client-ports.ts';
+import { openPeerClient, standbyPeerSettings } from './peer-client.ts';
+import { PeerPorts } from './peer-ports.ts';
+
+/*
+ * A member acknowledges entries and snapshots once it has stored them. With a large database, it
+ * serves them minutes later.
+ */
+
+const STALLED_MS = 10_000;
+const RETRY_MS = 100;
+/** How long to wait for the other members once a majority serves. */
+const STRAGGLER_MS = 10_000;
+
+type Cluster = ClientPortsOptions & { readonly clusterId: bigint };
+
+/**
+ * Advances while any member installs a snapshot, or works on entries that were already committed at
+ * the previous sample. Keeping up with new writes is not progress.
+ */
+export function catchUpProgress(context: Context, options: ClientPortsOptions): ProgressSampler {
+  const previous = new Map<string, { readonly committed: number; readonly done: number }>();
+  let progress = 0;
+  const sample = async (port: ClientPort): Promise<void> => {
+    const metrics = await port.metrics();
+    const applied = metrics.value(APPLIED_METRIC) ?? 0;
+    // The applied index moves only after a whole batch of entries, but the revision with each.
+    const done = applied + (metrics.value(REVISION_METRIC) ?? 0);
+    const before = previous.get(port.url);
+    previous.set(port.url, { committed: metrics.value(COMMITTED_METRIC) ?? 0, done });
+    const isApplying = before !== undefined && applied < before.committed && done !== before.done;
+    if (isApplying || metrics.isInstallingSnapshot) progress += 1;
+  };
+  return async () => {
+    using ports = new ClientPorts(context, options);
+    // A member that cannot be read shows no progress.
+    await Promise.allSettled((await ports.findResponding()).map(sample));
+    return progress || undefined;
+  };
+}
+
+/** Like `PeerPorts.awaitApplied`, for as long as the member catches up. Throws STANDBY_UNREACHABLE. */
+export async function awaitServing(
+  context: Context,
+  cluster: Cluster,
+  member: Member,
+  signal: AbortSignal,
+): Promise<void> {
+  const name = `member ${formatId(member.id)}`;
+  using _ = startTask(`waiting for ${name} to load its data and apply its log`);
+  const peers = new PeerPorts(cluster.http, cluster.clusterId, context.logger);
+  const progress = catchUpProgress(context, { ...cluster, members: [member] });
+  let reason = 'no response';
+  const stalled = (): Error =>
+    new SyncerError('STANDBY_UNREACHABLE', `${name} serves no reads (${reason})`);
+  await whileAdvancing({ progress, stallMs: STALLED_MS, stalled, signal }, async until => {
+    for (; ; await pause(RETRY_MS, until)) {
+      try {
+        return await peers.awaitApplied(member);
+      } catch (error) {
+        reason = errorText(error);
+      }
+    }
+  });
+}
+
+/**
+ * Waits until a seeded standby's members serve clients. Those that have stopped catching up are
+ * only logged: they may be down, or lack the source for their reads.
+ */
+export async function awaitSeeded(
+  context: Context,
+  { clusterId, real }: { readonly clusterId: bigint; readonly real: readonly Member[] },
+  signal: AbortSignal,
+): Promise<void> {
+  using peers = await openPeerClient(standbyPeerSettings(context.config), context.logger);
+  const cluster = { clusterId, members: real, http: peers.http, peerTls: peers.tls };
+  const done = new AbortController();
+  const until = AbortSignal.any([signal, done.signal]);
+  const waits = cluster.members.map(member => awaitServing(context, cluster, member, until));
+  const results = await mostSettled(waits, STRAGGLER_MS);
+  done.abort();
+  signal.throwIfAborted();
+  for (const result of results)
+    if (result.status === 'rejected') context.logger.warn(errorText(result.reason));
+}
