@@ -257,9 +257,11 @@ export class Server<M extends Mode = Mode> {
       replicated_at: timeOf(this.#replicated.sample(status, nowMs)),
       caught_up_at: timeOf(this.#caughtUp.of(status, nowMs)),
     };
+    const revision_skip = this.#clients.skipIn(assessed, nowMs);
     const summarized = withResolvedErrors({
-      overview: overviewOf(assessed, nowMs),
+      overview: overviewOf({ ...assessed, revision_skip }, nowMs),
       ...assessed,
+      revision_skip,
       restarts: this.#clients.restartsIn(assessed),
       grace_warnings: this.#clients.graceWarningsIn(assessed),
     });

@@ -44,6 +44,8 @@ export interface FeedPositions {
   readonly isDeaf?: boolean;
   /** Seconds since the active instance was last caught up with the source, in steps of ten. */
   readonly levelSeconds?: number | undefined;
+  /** The source's peak rate in entries per second, rounded so that it rarely changes. */
+  readonly rate?: number | undefined;
   /**
    * Changes to users and roles that could not be replicated, and wait for an operator. Omitted when
    * unchanged.
@@ -186,8 +188,8 @@ function decodePositions(payload: Buffer): FeedPositions {
     throw corruptFeed('positions frame is not valid JSON');
   }
   const fields = (typeof json === 'object' && json !== null ? json : {}) as FeedPositions;
-  const { commit, confirmed, checkpoint, term, voters, versions } = fields;
-  const numbers = [commit, confirmed, checkpoint, term, voters];
+  const { commit, confirmed, checkpoint, term, voters, versions, rate = 0 } = fields;
+  const numbers = [commit, confirmed, checkpoint, term, voters, rate];
   if (!numbers.every(value => Number.isSafeInteger(value) && value >= 0)) {
     throw corruptFeed('positions frame has a missing or invalid number');
   }

@@ -12,7 +12,7 @@ import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { raiseIndex } from './raise-index.ts';
 import type { PromotionReadiness } from './readiness.ts';
-import { revisionTarget } from './revisions.ts';
+import { chooseWork } from './revisions.ts';
 import type { StepTracker } from './step-tracker.ts';
 
 interface PreparationOptions extends Pick<PromotionOptions, 'request' | 'clusterId'> {
@@ -46,9 +46,10 @@ export class Preparation {
     const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#context.config.source);
     // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
     if (request.bumpMargin !== undefined || mayRaise) {
-      const target = revisionTarget(this.#readiness.facts, request);
-      const work = await revisions.estimateFor(request, target, this.#context.logger);
-      this.#readiness.record({ work });
+      const chosen = await chooseWork(this.#readiness.facts, request, target =>
+        revisions.estimateFor(request, target, this.#context.logger),
+      );
+      this.#readiness.record(chosen);
     }
     if (!request.dryRun || leasesRaised === 0) return;
     this.#readiness.record({ rates: await revisions.measure(leasesRaised) });

@@ -57,7 +57,21 @@ export function revisionTarget(
   facts: PromotionFacts,
   { bumpMargin = 0 }: PromotionRequest,
 ): number {
-  return highestRevision(facts) + Math.max(bumpMargin, unseenMargin(facts));
+  const margin = facts.coversOutage ? unseenRevisions(facts) : unseenMargin(facts);
+  return highestRevision(facts) + Math.max(bumpMargin, margin);
+}
+
+/** Chooses the work that covers the whole outage if it fits into --bump-limit, or else the usual margin. */
+export async function chooseWork(
+  facts: PromotionFacts,
+  request: PromotionRequest,
+  estimate: (target: number) => Promise<RevisionWork | undefined>,
+): Promise<Pick<PromotionFacts, 'work' | 'coversOutage'>> {
+  const usual = revisionTarget({ ...facts, coversOutage: false }, request);
+  const whole = revisionTarget({ ...facts, coversOutage: true }, request);
+  const work = whole > usual ? await estimate(whole) : undefined;
+  if (work !== undefined && fitsLimit(work, facts, request)) return { work, coversOutage: true };
+  return { work: await estimate(usual), coversOutage: false };
 }
 
 /** Estimates the duration of the work at the measured rates. */
@@ -73,12 +87,17 @@ function isNeeded({ revisions, keys, hasOldRevisions }: RevisionWork): boolean {
  * Returns true if the revision is to be raised: that was requested, or the work fits into the time
  * limit.
  */
-export function shouldRaiseRevision(
-  { work, mayCompact }: PromotionFacts,
+export function shouldRaiseRevision(facts: PromotionFacts, request: PromotionRequest): boolean {
+  if (request.bumpMargin !== undefined) return true;
+  const { work } = facts;
+  return work !== undefined && isNeeded(work) && fitsLimit(work, facts, request);
+}
+
+function fitsLimit(
+  work: RevisionWork,
+  { mayCompact }: PromotionFacts,
   request: PromotionRequest,
 ): boolean {
-  if (request.bumpMargin !== undefined) return true;
-  if (work === undefined || !isNeeded(work)) return false;
   if (mayCompact === false && work.revisions + work.keys > MAX_UNCOMPACTED_WRITES) return false;
   return isSmallWork(work) || secondsFor(work) <= request.bumpLimit;
 }
@@ -108,20 +127,26 @@ export function revisionWarnings(
   if (facts.hasRevisions === false) return [];
   const uncompacted = request.skipCompaction ? [] : compactionWarnings(facts);
   if (endedAt !== undefined) {
-    if (isRaised !== true) return lowRevisionWarnings(facts, RESTART_ADVICE);
-    return [...partitionWarnings(facts), ...uncompacted];
+    const partition = partitionWarnings(facts, facts.destinationRevision);
+    if (isRaised === true) return [...partition, ...uncompacted];
+    const low = lowRevisionWarnings(facts, RESTART_ADVICE);
+    const isLongOutage = unseenRevisions(facts) > unseenMargin(facts);
+    return low.length === 0 && isLongOutage ? partition : low;
   }
   if (request.bumpMargin === undefined && request.bumpLimit === 0) {
     return lowRevisionWarnings(facts, `remove --bump-limit=0, or afterwards ${RESTART_CLIENTS}`);
   }
-  if (work === undefined || !isNeeded(work)) return [];
+  if (work === undefined) return [];
+  const reached = Math.max(facts.destinationRevision, revisionTarget(facts, request) + 1);
+  const partition = partitionWarnings(facts, reached);
+  if (!isNeeded(work)) return partition;
   if (!shouldRaiseRevision(facts, request))
     return lowRevisionWarnings(facts, remedy(facts, work, request));
   const compaction = request.bumpMargin === undefined ? uncompacted : [];
   if (work.revisions + work.keys === 0 && facts.mayCompact === false) return compaction;
   const time = work.rates === undefined ? 'a moment' : `about ${Math.ceil(secondsFor(work))} s`;
   const text = `to avoid reusing source revisions, ${describeWork(work)} before clients can switch, which takes ${time}`;
-  return [{ text }, ...compaction];
+  return [{ text }, ...partition, ...compaction];
 }
 
 function describeWork(work: RevisionWork): string {
@@ -169,11 +194,10 @@ function remedy(
  * Warns that a source which was partitioned from etcd-syncer, but not from its clients, may have
  * assigned more revisions.
  */
-function partitionWarnings(facts: PromotionFacts): PromotionIssue[] {
-  const { destinationRevision } = facts;
+function partitionWarnings(facts: PromotionFacts, reached: number): PromotionIssue[] {
   const estimate = highestRevision(facts) + unseenRevisions(facts);
-  if (destinationRevision === 0 || destinationRevision > estimate) return [];
-  const text = `if the source kept serving clients, it may have reached about revision ${formatCount(estimate)}, and the destination is at ${formatCount(destinationRevision)}: in that case, ${RESTART_ADVICE}`;
+  if (facts.coversOutage || reached === 0 || reached > estimate) return [];
+  const text = `if the source kept serving clients, it may have reached about revision ${formatCount(estimate)}, and the destination ${facts.endedAt === undefined ? 'will be' : 'is'} at ${formatCount(reached)}: in that case, ${RESTART_ADVICE}`;
   return [{ code: 'DEST_REVISION_LOW', text }];
 }
 

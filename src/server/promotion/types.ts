@@ -199,6 +199,8 @@ export interface PromotionFacts {
   readonly canFinishUndo?: boolean;
   /** The work needed to raise the destination's revision above the source's; undefined = not estimated. */
   readonly work?: RevisionWork | undefined;
+  /** True if `work` passes all of `unseenRevisions`, although they exceed the usual margin. */
+  readonly coversOutage?: boolean;
   /** Set after replication has ended: true if the revision is being raised or has been. */
   readonly isRaised?: boolean;
   /** True while replication retries a write that the destination has not accepted. */

@@ -5,7 +5,7 @@ import type { PromotionFacts } from './types.ts';
 /**
  * Bounds on the revisions that are skipped beyond the highest known one when the source is
  * unreachable. The margin is small, because a leader sends entries as it appends them, and clients
- * wait for every skipped revision.
+ * wait for every skipped revision. A promotion exceeds the maximum only if that fits --bump-limit.
  */
 const MIN_UNSEEN_REVISIONS = 1_000;
 const MAX_UNSEEN_REVISIONS = 20_000;

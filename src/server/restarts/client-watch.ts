@@ -14,13 +14,17 @@ import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import { failoverWith } from '../promotion/options.ts';
+import type { SkipStatus } from '../status/fields/skip-status.ts';
 import { situationOf } from '../status/situation.ts';
 import type { Status } from '../status/status.ts';
-import { type Known, predictMargin, predictRestarts, revisionGapOf } from './facts.ts';
+import { type Known, outageMsOf, predictMargin, predictRestarts, revisionGapOf } from './facts.ts';
 import { findGraceWarnings } from './grace-warnings.ts';
 import { type Clients, findLateRestarts } from './restarts.ts';
+import { forecastMirrorSkip, forecastReplicaSkip } from './skip-forecast.ts';
 import type { Restart } from './types.ts';
 
+/** While the source is up, the cost of a skip is given for an outage of this length. */
+const LONG_OUTAGE_MS = 3_600_000;
 const TICK_MS = 1_000;
 const FIRST_INTERVAL_MS = 10_000;
 /** Below the five minutes after which an unused token expires, since a login is a raft entry. */
@@ -123,14 +127,31 @@ export class ClientWatch {
     return this.#known?.clients ?? UNEXAMINED;
   }
 
-  /** A prediction needs a survey, and a standby that this instance can promote. */
   restartsIn(status: Status): readonly Restart[] | undefined {
     if (situationOf(status) === 'promoted') return findLateRestarts(status.tokens);
-    const hasStandby = ['following', 'rehearsing', 'unconnected'].includes(situationOf(status));
-    if (this.#known === undefined || !hasStandby) return undefined;
-    const known = { ...this.#known, revisionGap: this.#gapIn(status) };
-    const margin = predictMargin(status, this.#sourceRate, Date.now());
-    return predictRestarts(status, known, failoverWith(status.promotion_options), margin);
+    const known = this.#knownIn(status);
+    if (known === undefined) return undefined;
+    const nowMs = Date.now();
+    const margin = predictMargin(status, this.#sourceRate, nowMs);
+    const isLost = outageMsOf(status, nowMs) !== undefined;
+    const isSkipShort = isLost && this.skipIn(status, nowMs)?.sufficient === false;
+    return predictRestarts(
+      status,
+      known,
+      failoverWith(status.promotion_options),
+      margin,
+      isSkipShort,
+    );
+  }
+
+  skipIn(status: Status, nowMs: number): SkipStatus | undefined {
+    const [known, rate] = [this.#knownIn(status), this.#sourceRate];
+    if (known === undefined || rate === undefined) return undefined;
+    const seconds = Math.round((outageMsOf(status, nowMs) ?? LONG_OUTAGE_MS) / 1_000);
+    const request = failoverWith(status.promotion_options);
+    return status.mode === 'replica'
+      ? forecastReplicaSkip({ seconds, rate }, request, status.replica)
+      : forecastMirrorSkip({ seconds, rate }, request, known);
   }
 
   /** For the stored options. A promotion's report has its own. */
@@ -145,8 +166,7 @@ export class ClientWatch {
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
-    const { dataDir, mode } = this.#config;
-    if (mode !== 'replica') this.#sourceRate = await dataDir.lastCaughtUp.rate();
+    this.#sourceRate = await this.#config.dataDir.lastCaughtUp.rate();
     const status = this.#service.status();
     if (stageOf(status) !== this.#stage) {
       this.#poller.disconnect();
@@ -164,6 +184,13 @@ export class ClientWatch {
     if (signal.aborted || isDeepStrictEqual(known, this.#known)) return;
     await this.#file.save(known);
     this.#known = known;
+  }
+
+  /** A prediction needs a survey, and a standby that this instance can promote. */
+  #knownIn(status: Status): Known | undefined {
+    const hasStandby = ['following', 'rehearsing', 'unconnected'].includes(situationOf(status));
+    if (this.#known === undefined || !hasStandby) return undefined;
+    return { ...this.#known, revisionGap: this.#gapIn(status) };
   }
 
   #gapIn(status: Status): Known['revisionGap'] {

@@ -25,18 +25,18 @@ export interface Known {
  * Returns the restarts that a failover with these options would need now.
  *
  * @param margin from `predictMargin`
+ * @param isSkipShort true if the outage is too long already for a mirror to skip its revisions
  */
 export function predictRestarts(
   { mode, tokens }: Pick<Status, 'mode' | 'tokens'>,
   known: Known,
   request: PromotionRequest,
   margin: number,
+  isSkipShort = false,
 ): readonly Restart[] {
   const { clients } = known;
-  const mirror =
-    mode === 'replica'
-      ? undefined
-      : { revisions: predictRevisions(known, request, margin), tokens };
+  const revisions = isSkipShort ? 'low' : predictRevisions(known, request, margin);
+  const mirror = mode === 'replica' ? undefined : { revisions, tokens };
   return findRestarts({ clients, request, isFailover: true, isDone: false, mirror });
 }
 
@@ -46,11 +46,15 @@ export function predictMargin(
   sourceRate: number | undefined,
   nowMs: number,
 ): number {
+  const msSinceCaughtUp = outageMsOf(status, nowMs) ?? ASSUMED_OUTAGE_MS;
+  return unseenMargin({ isSourceAnswering: false, msSinceCaughtUp, sourceRate });
+}
+
+/** Returns undefined while the source is up. */
+export function outageMsOf(status: Status, nowMs: number): number | undefined {
   const { source, caught_up_at } = status;
   const isLost = hasLostSource(status) || source.caught_up_seconds === undefined;
-  const msSinceCaughtUp =
-    isLost && caught_up_at ? Math.max(0, nowMs - Date.parse(caught_up_at)) : ASSUMED_OUTAGE_MS;
-  return unseenMargin({ isSourceAnswering: false, msSinceCaughtUp, sourceRate });
+  return isLost && caught_up_at ? Math.max(0, nowMs - Date.parse(caught_up_at)) : undefined;
 }
 
 /** Returns how far a mirror's revision is below the source's, or undefined while that is unknown. */

@@ -16,7 +16,7 @@ import type { MirrorOutcome, Restart, TokenStatus } from './types.ts';
 /* Decides which clients need a restart after a promotion (invariant 28), for `status` and `promote`. Pure. */
 
 /** A cautious figure for the requests per second that a standby takes during a promotion. */
-const ASSUMED_RATE = 2_000;
+export const ASSUMED_RATE = 2_000;
 const SHOWN_NAMES = 3;
 const NAME_CHARACTERS = 80;
 const USE_REPLICA = 'use --mode=replica';

@@ -15,6 +15,7 @@ import type { OldSourceStatus } from './fields/old-source-status.ts';
 import type { Phase, Progress } from './fields/phase.ts';
 import type { PrimaryStatus } from './fields/primary-status.ts';
 import type { RehearsalStatus, UndoStatus } from './fields/rehearsal-status.ts';
+import type { SkipStatus } from './fields/skip-status.ts';
 import type { SourceSections, SourceStatus } from './fields/source-status.ts';
 import type { SwitchoverStatus } from './fields/switchover-status.ts';
 import type { Throughput } from './history.ts';
@@ -89,6 +90,8 @@ interface ReplicaStatus {
   /** The age of the latest check of the members, which also compares their revisions. */
   readonly checked_seconds?: number | undefined;
   readonly database_bytes?: number | undefined;
+  /** The smallest of the members' quotas. */
+  readonly quota_bytes?: number | undefined;
   /**
    * When a client last wrote directly to the source's endpoints (ISO 8601); undefined = not since
    * replication caught up.
@@ -171,6 +174,7 @@ export interface Status extends SourceSections {
   readonly failover?: FailoverStatus;
   /** The clients that a failover would leave in need of a restart. Absent until they have been surveyed. */
   readonly restarts?: readonly Restart[] | undefined;
+  readonly revision_skip?: SkipStatus | undefined;
   /** Where --lease-grace does not fit the known leases. */
   readonly grace_warnings?: readonly string[] | undefined;
   /** Replica mode: the grace that this instance keeps up, even if another one has promoted. */

@@ -252,6 +252,7 @@ export class RaftSource implements SourceStream {
       voters,
       isDeaf: this.#options.hasLostSource?.(this.#link.silentMs) === true,
       levelSeconds: leaderCommit.secondsSinceCaughtUp,
+      rate: Math.ceil(Number(leaderCommit.rate.toPrecision(2))),
       held: this.#consumer.held(),
       settled: settled.entries,
     };

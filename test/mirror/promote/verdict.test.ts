@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { utf8ToByteString } from '../../../src/base/model/bytes.ts';
 import {
   highestRevision,
+  chooseWork,
   revisionTarget,
   unapplied,
 } from '../../../src/mirror/promote/revisions.ts';
@@ -252,6 +253,30 @@ describe('the verdict', () => {
     expect(warningsOf({ ...low, work: many })).toMatch(
       /^DEST_REVISION_LOW .*grant the destination user the root role/,
     );
+  });
+
+  test.each([
+    [5, 20_050, true],
+    [400, 3_601_050, false],
+  ])(
+    'after an hour of a busy source, a limit of %i s reaches %i',
+    async (bumpLimit, target, warns) => {
+      const outage = { isSourceAnswering: false, sourceRate: 1_000, msSinceCaughtUp: 3_600_000 };
+      const lost = { ...HEALTHY, ...outage, destinationRevision: 50 };
+      const failover = { ...request, acceptLoss: true, bumpLimit };
+      const facts = {
+        ...lost,
+        ...(await chooseWork(lost, failover, async to => work(to / 1e4, 0))),
+      };
+      expect(revisionTarget(facts, failover)).toBe(target);
+      expect(warningsOf(facts, failover).includes('about revision 3,601,050')).toBe(warns);
+    },
+  );
+
+  test('warns if the destination was above the usual margin, but not above the outage', () => {
+    const outage = { isSourceAnswering: false, sourceRate: 1_000, msSinceCaughtUp: 3_600_000 };
+    const ended = { ...outage, destinationRevision: 90_000, endedAt: 100, work: work(0, 0) };
+    expect(warningsOf(ended, { acceptLoss: true })).toContain('if the source kept serving');
   });
 
   test('skips the revisions that a dead source may have issued but never sent', () => {

@@ -211,7 +211,11 @@ test.each([
   { flags: ['--skip-compaction'], watch: 'b' },
 ])('a snapshot skips an hour of a busy source: $flags', async ({ flags, watch }) => {
   await using pair = await startReplicating(1);
+  await pair.syncer.until(({ revision_skip }) => revision_skip !== undefined);
   await loseBusySource(pair, 3_600);
+  await pair.syncer.until(({ overview }) =>
+    /skip 7,[\d,]+ revisions by/.test(overview?.failover.detail ?? ''),
+  );
   expect(await failOver(pair, ...flags)).not.toContain('restart all clients');
   await expectServing(pair);
   await pair.members[0]?.stop('SIGKILL');

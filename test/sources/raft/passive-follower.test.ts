@@ -158,7 +158,14 @@ test("adopts the active instance's caught-up time only once it has all of that i
   const dataDir = newDataDir();
   const entries = [leaseGrant(1, 1, 1), leaseGrant(2, 2, 1)];
   const storage = await storageOf(dataDir, []);
-  const positions = { ...positionsOf(storage), term: 1, commit: 2, confirmed: 1, levelSeconds: 0 };
+  const positions = {
+    ...positionsOf(storage),
+    term: 1,
+    commit: 2,
+    confirmed: 1,
+    levelSeconds: 0,
+    rate: 900,
+  };
   const isCaughtUp = async () => (await new DataDir(dataDir).lastCaughtUp.sinceMs()) !== undefined;
   let wasCaughtUp: boolean | undefined;
   const handle: Route['handle'] = async (_, response) => {
@@ -176,6 +183,7 @@ test("adopts the active instance's caught-up time only once it has all of that i
   follow(url, dataDir, storage);
   await until(isCaughtUp, 'the passive instance to catch up');
   expect(wasCaughtUp).toBe(false);
+  await until(async () => (await new DataDir(dataDir).lastCaughtUp.rate()) === 900, 'the rate');
 });
 
 /** The v2 request with which etcd up to 3.5 records the cluster version. */

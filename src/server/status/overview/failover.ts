@@ -1,10 +1,11 @@
-import { formatEntries } from '../../../base/util/units.ts';
+import { formatEntries, formatSeconds } from '../../../base/util/units.ts';
 import {
   describeOptions,
   hasOnlyStandbyFence,
   ONLY_STANDBY_FENCE,
 } from '../../promotion/options.ts';
 import { capitalize } from '../fields/assessment.ts';
+import { describeSkip } from '../fields/skip-status.ts';
 import { hasLostSource } from '../figures.ts';
 import type { Situation } from '../situation.ts';
 import type { ConditionName, Status } from '../status.ts';
@@ -84,6 +85,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
       ? `Any writes to the primary ${since} may be lost.`
       : 'Only writes that have not reached etcd-syncer would be lost.',
     ...risks.map(risk => `${capitalize(risk)}.`),
+    status.revision_skip && describeSkip(status.revision_skip, remedyForSkip(status)),
     options && `It would use ${options}.`,
     lacksSource(status) && FAIL_OVER,
   ];
@@ -98,6 +100,13 @@ function describeOutcome(status: Status, situation: Situation): Failover {
           ? 'Yes, after catching up'
           : 'Yes';
   return { answer: 'yes', state: isGood ? 'good' : 'warning', text, detail };
+}
+
+function remedyForSkip({ mode, promotion_options, revision_skip }: Status): string | undefined {
+  if (mode === 'replica')
+    return promotion_options?.keep_watches ? 'remove --keep-watches' : undefined;
+  const wait = `let it take about ${formatSeconds(revision_skip?.seconds ?? 0)} with --bump-limit`;
+  return `${promotion_options?.skip_compaction ? 'use --mode=replica' : 'run `etcd-syncer lift`'}, or ${wait}`;
 }
 
 function no(detail: string): Failover {

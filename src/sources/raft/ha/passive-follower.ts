@@ -306,7 +306,7 @@ export class PassiveFollower implements Follower<Storage> {
     // applies to this instance only if it has every entry that the active one has committed.
     const levelSeconds = positions.commit <= this.#matchIndex ? positions.levelSeconds : undefined;
     const msSinceCaughtUp = levelSeconds === undefined ? undefined : levelSeconds * 1_000;
-    if (msSinceCaughtUp !== undefined) this.#lastCaughtUp.record(msSinceCaughtUp);
+    if (msSinceCaughtUp !== undefined) this.#lastCaughtUp.record(msSinceCaughtUp, positions.rate);
     const commit = Math.min(positions.commit, this.#matchIndex);
     const { hardState } = log;
     const term = Math.max(hardState.term, positions.term);

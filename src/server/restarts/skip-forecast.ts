@@ -1,0 +1,55 @@
+import { estimateLostRevisions, planSkip, secondsToSkip } from '../promotion/skip-plan.ts';
+import type { PromotionRequest } from '../promotion/types.ts';
+import { unseenMargin, unseenRevisions } from '../promotion/unseen-revisions.ts';
+import type { SkipStatus } from '../status/fields/skip-status.ts';
+import type { Status } from '../status/status.ts';
+import type { Known } from './facts.ts';
+import { ASSUMED_RATE, fitsBumpLimit } from './restarts.ts';
+import { KEYS_PER_WRITE } from './types.ts';
+
+/* Predicts what it costs a failover to pass the revisions that a lost source may have issued. Pure. */
+
+interface Outage {
+  readonly seconds: number;
+  /** The source's peak rate before it, in entries per second. */
+  readonly rate: number;
+}
+
+export function forecastReplicaSkip(
+  { seconds, rate }: Outage,
+  request: PromotionRequest,
+  replica: Pick<NonNullable<Status['replica']>, 'database_bytes' | 'quota_bytes'> = {},
+): SkipStatus {
+  const size = { databaseBytes: replica.database_bytes, quotaBytes: replica.quota_bytes };
+  const revisions = estimateLostRevisions(rate, seconds);
+  const plan = planSkip(revisions, request, size);
+  return {
+    outage_seconds: seconds,
+    revisions,
+    method: plan.jump > 0 ? 'snapshot' : 'writes',
+    seconds: secondsToSkip(plan, size),
+    sufficient: plan.excess === 0,
+  };
+}
+
+export function forecastMirrorSkip(
+  { seconds, rate }: Outage,
+  request: PromotionRequest,
+  { revisionGap, keys }: Omit<Known, 'clients'>,
+): SkipStatus {
+  const outage = { isSourceAnswering: false, msSinceCaughtUp: 1_000 * seconds, sourceRate: rate };
+  const revisions = unseenRevisions(outage);
+  const estimate = { outage_seconds: seconds, revisions };
+  if (revisionGap === 'high' || revisionGap + revisions < 0)
+    return { ...estimate, method: 'none', seconds: 0, sufficient: true };
+  const { bumpMargin, bumpLimit } = request;
+  const writes = revisionGap + revisions + keys / KEYS_PER_WRITE;
+  const isRequired =
+    bumpMargin !== undefined && revisions <= Math.max(bumpMargin, unseenMargin(outage));
+  return {
+    ...estimate,
+    method: 'writes',
+    seconds: Math.ceil(writes / ASSUMED_RATE),
+    sufficient: isRequired || (bumpLimit > 0 && fitsBumpLimit(writes, request)),
+  };
+}

@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest';
+import { failoverWith } from '../../../src/server/promotion/options.ts';
+import {
+  forecastMirrorSkip,
+  forecastReplicaSkip,
+} from '../../../src/server/restarts/skip-forecast.ts';
+import { describeSkip } from '../../../src/server/status/fields/skip-status.ts';
+
+const HOUR = { seconds: 3_600, rate: 1_000 };
+
+test("a replica's status gives the cost of a long skip only", () => {
+  const size = { database_bytes: 1e9, quota_bytes: 2e9 };
+  const describe = (outage = HOUR, options = {}) =>
+    describeSkip(forecastReplicaSkip(outage, failoverWith(options), size));
+  expect(describe()).toMatch(/skip 7,202,000 revisions by .* snapshot, which takes about 36/);
+  expect(describe(HOUR, { keep_watches: true })).toContain('would need a restart');
+  expect(describe({ ...HOUR, rate: 10 })).toBeUndefined();
+});
+
+test.each([
+  ['high', {}, { method: 'none', sufficient: true }],
+  [0, {}, { method: 'writes', seconds: 1_801, sufficient: false }],
+  [0, { bump_margin: 0 }, { sufficient: false }],
+  [0, { bump_limit: 2_000 }, { sufficient: true }],
+] as const)('a mirror with a gap of %s and %j', (revisionGap, options, expected) => {
+  expect(forecastMirrorSkip(HOUR, failoverWith(options), { revisionGap, keys: 0 })).toMatchObject(
+    expected,
+  );
+});
