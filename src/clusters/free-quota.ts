@@ -1,3 +1,4 @@
+import { startTask } from '../base/tasks.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toNumber } from '../etcd/client/int64.ts';
@@ -79,6 +80,7 @@ export async function reclaimSpace(
   clients: readonly EtcdClient[],
   signal = new AbortController().signal,
 ): Promise<number> {
+  using _ = startTask('compacting and defragmenting the standby');
   let largest = 0;
   for (const client of clients) {
     using maintenance = await Maintenance.connect(client);

@@ -1,5 +1,6 @@
 import { resolve } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { withTask } from '../../base/tasks.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { printable } from '../../base/util/printable.ts';
 import { contextOf } from '../../config/context.ts';
@@ -69,7 +70,9 @@ async function carryOut(
   const signal = interruptSignal('the command was interrupted: repeat it to continue the failback');
   const { commonRevision } = flags;
   const service = await readService();
-  const plan = await planFailback(pair, { preflight, verifyHistory, commonRevision, signal });
+  const plan = await withTask('planning the failback', () =>
+    planFailback(pair, { preflight, verifyHistory, commonRevision, signal }),
+  );
   signal.throwIfAborted();
   const output = flags.json === true ? process.stderr : process.stdout;
   output.write(runnable(mirrorPlanText(plan, service?.old_source)));

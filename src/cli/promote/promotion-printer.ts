@@ -118,10 +118,11 @@ export class PromotionPrinter implements Disposable {
     const { progress, leases } = promotion;
     const step = shownStep(promotion);
     if (step === 'done' || step === 'refused') return;
-    const shownProgress = progress ?? (leases === undefined ? undefined : leaseProgress(leases));
-    const detail =
-      describeGrace(promotion) ?? (shownProgress && describeStepProgress(shownProgress));
-    const task = detail === undefined ? currentTasks().at(-1) : { step, detail, ...shownProgress };
+    const isSettling = step === 'settling leases';
+    const counts = progress ?? (isSettling && leases ? leaseProgress(leases) : undefined);
+    const grace = isSettling ? describeGrace(promotion) : undefined;
+    const detail = grace ?? (counts && describeStepProgress(counts));
+    const task = detail === undefined ? currentTasks().at(-1) : { step, detail, ...counts };
     drawLine(this.#screen, task ? formatBar(task, this.#screen) : `  ${step}`);
   }
 

@@ -1,4 +1,5 @@
 import { admitIn } from '../../base/errors/state-table.ts';
+import { withTask } from '../../base/tasks.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
 import { required } from '../../base/util/required.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
@@ -24,13 +25,15 @@ export async function undoMirror(
   const service = await readService();
   if (service?.phase === 'promoting') admitIn(CONDITIONS['running a promotion'], 'promote --undo');
   using client = await destinationCluster(context).connect();
-  const undo = await planUndo(context, client, sourceOf(config), signal);
+  const undo = await withTask('planning the undo', () =>
+    planUndo(context, client, sourceOf(config), signal),
+  );
   const method = {
     plan: undo?.plan,
     carryOut: () =>
-      required(undo, 'a plan')
-        .carryOut()
-        .finally(() => restoreOwnership(config.dataDir.path)),
+      withTask('taking the promotion back', () => required(undo, 'a plan').carryOut()).finally(() =>
+        restoreOwnership(config.dataDir.path),
+      ),
     follow: async () =>
       service === undefined
         ? 'etcd-syncer is not running'

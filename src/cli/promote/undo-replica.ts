@@ -7,7 +7,7 @@ import type { UndoPlan } from '../../server/promotion/undo.ts';
 import { describeUndoStep, type UndoStatus } from '../../server/status/fields/rehearsal-status.ts';
 import type { Status } from '../../server/status/status.ts';
 import { configOf } from '../options/command-options.ts';
-import { follow, stepPrinter } from '../service/follow.ts';
+import { follow, StepPrinter } from '../service/follow.ts';
 import { postAndWait } from '../service/long-request.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
@@ -63,9 +63,9 @@ async function followUndo(
   { started_at }: UndoStatus,
   signal: AbortSignal,
 ): Promise<SaveOutcome> {
-  const print = stepPrinter(process.stderr);
+  using steps = new StepPrinter(process.stderr);
   return await follow(running, { ...POLLING, signal }, status => {
-    if (status === undefined) print(AWAITING_SERVICE);
+    if (status === undefined) steps.show(AWAITING_SERVICE);
     if (status === undefined || status.phase === 'starting') return undefined;
     const { undo } = status;
     if (undo?.started_at !== started_at || undo.interrupted) {
@@ -81,7 +81,7 @@ async function followUndo(
       throw new SyncerError('INTERRUPTED', 'a failover has ended the rehearsal');
     if (undo.step === 'rolled-back')
       throw new SyncerError('ADOPTION_FAILED', undo.error?.message ?? 'the undo was rolled back');
-    print(describeUndoStep({ step: undo.step }));
+    steps.show(describeUndoStep({ step: undo.step }));
     return undefined;
   });
 }

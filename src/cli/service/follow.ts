@@ -76,12 +76,3 @@ export class StepPrinter implements Disposable {
     this.#task?.[Symbol.dispose]();
   }
 }
-
-/** Returns a function that prints a line, escaped, unless it repeats the previous one. */
-export function stepPrinter(output: Output): (line: string) => void {
-  let shown: string | undefined;
-  return line => {
-    if (line !== shown) output.write(`${printable(line)}\n`);
-    shown = line;
-  };
-}

@@ -1,4 +1,5 @@
 import { SyncerError } from '../../base/errors/errors.ts';
+import { startTask } from '../../base/tasks.ts';
 import { responsesTo, whileAdvancing } from '../../base/util/while-advancing.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { MAX_FORWARDED_MS } from '../../server/forward/forwarder.ts';
@@ -11,6 +12,7 @@ export async function postAndWait(
   path: string,
   body: unknown = {},
 ): Promise<unknown> {
+  using _ = startTask('waiting while etcd-syncer works with the clusters');
   const progress = responsesTo(() => running.call({ path: '/status' }));
   const text = `${running.url}${path}: no response within ${SILENCE_MS / 1_000} s`;
   const stalled = (): Error => new SyncerError('STATUS_UNREACHABLE', text);

@@ -17,10 +17,11 @@ let progressLogger: Logger | undefined;
 /** Draws a bar on a terminal, and otherwise prints a line every ten seconds. */
 export function showProgress(stderr: Screen, stdout: Screen): Disposable {
   if (stderr.isTTY !== true) {
-    // A command can also be long because it has many short tasks.
+    // A command can also be long because it has many short tasks. A short wait is not worth a line.
     const startedMs = performance.now();
     return printRegularly(
-      () => performance.now() - startedMs >= FIRST_LINE_SECONDS * 1_000,
+      ({ seconds, done }) =>
+        (done ? (performance.now() - startedMs) / 1_000 : seconds) >= FIRST_LINE_SECONDS,
       task =>
         progressLogger
           ? logTask(progressLogger, task)

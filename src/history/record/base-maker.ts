@@ -5,6 +5,7 @@ import { fileURLToPath } from 'node:url';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { listTasks, type TaskStatus } from '../../base/tasks.ts';
 import {
   awaitedSwitchover,
   pathOf,
@@ -32,7 +33,8 @@ export type BaseJob = { readonly root: string; readonly dir: string; readonly ti
   | { readonly kind: 'inherit' }
 );
 
-export type BaseMessage = 'working' | BaseFailure;
+/** The tasks are sent regularly, so they are also a sign of life. */
+export type BaseMessage = { readonly tasks: readonly TaskStatus[] } | BaseFailure;
 
 interface BaseFailure {
   readonly code: ErrorCode;
@@ -184,8 +186,12 @@ export class BaseMaker {
     });
     let failure: BaseFailure | undefined;
     this.#reportedAtMs = performance.now();
+    let tasks: readonly TaskStatus[] = [];
+    using _ = listTasks(() =>
+      tasks.map(task => ({ ...task, step: `${task.step} for the history`, background: true })),
+    );
     child.on('message', (message: BaseMessage) => {
-      if (message === 'working') this.#reportedAtMs = performance.now();
+      if ('tasks' in message) [tasks, this.#reportedAtMs] = [message.tasks, performance.now()];
       else failure = message;
     });
     signal.addEventListener('abort', () => child.kill('SIGKILL'));

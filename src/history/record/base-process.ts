@@ -3,6 +3,7 @@ import { rename } from 'node:fs/promises';
 import { constants, setPriority } from 'node:os';
 import { join } from 'node:path';
 import { toSyncerError } from '../../base/errors/errors.ts';
+import { runningTasks } from '../../base/tasks.ts';
 import { syncDirectory } from '../../base/util/files.ts';
 import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { required } from '../../base/util/required.ts';
@@ -70,7 +71,7 @@ limitHeapGrowth();
 // The parent decides when this process ends, even if a signal goes to the whole service.
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGUSR2']) process.on(signal, () => undefined);
 process.on('disconnect', () => process.exit(1));
-setInterval(() => process.send?.('working' satisfies BaseMessage), REPORT_MS);
+setInterval(() => process.send?.({ tasks: runningTasks() } satisfies BaseMessage), REPORT_MS);
 try {
   await makeBase(JSON.parse(process.argv[2] ?? ''));
   process.exit(0);

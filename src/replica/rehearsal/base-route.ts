@@ -6,6 +6,7 @@ import * as z from 'zod';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { RequestError, readJson } from '../../base/http/reply.ts';
 import type { Position } from '../../base/model/position.ts';
+import { startTask } from '../../base/tasks.ts';
 import { requireFreeSpace } from '../../base/util/files.ts';
 import { HEX_ID, NATURAL } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';
@@ -91,7 +92,15 @@ export async function fetchBase(
     if (headers === undefined) throw corruptFeed('the headers of a snapshot are invalid');
     await requireFreeSpace(dirname(file), headers['content-length']);
     await using handle = await open(file, 'w', 0o600);
-    for await (const chunk of response) await handle.writeFile(chunk);
+    using task = startTask(
+      "fetching another instance's snapshot",
+      'bytes',
+      headers['content-length'],
+    );
+    for await (const chunk of response) {
+      await handle.writeFile(chunk);
+      task.advance(chunk.length);
+    }
     return { index: headers['raft-index'], term: headers['raft-term'] };
   } finally {
     response.destroy();

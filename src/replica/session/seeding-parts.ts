@@ -38,7 +38,7 @@ export function createSeedingParts(context: RunContext, options: SeedingOptions)
   const policy = transferPolicyOf(context, () => sites.isLocal('source'));
   const standbyPolicy = transferPolicyOf(context, () => sites.isLocal('standby'));
   const { limiter } = standbyPolicy;
-  const sending = { dir, http, from: id, headers, logger, signal };
+  const sending = { dir, http, from: id, headers, signal };
   const sender = new SnapshotSender({ ...sending, limiter }, 'for-standby');
   return {
     seeder: new Seeder({ ...options, sender, policy, standbyPolicy, logger }),

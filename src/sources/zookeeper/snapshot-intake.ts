@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { startTask, type Task } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { KeySnapshotFile } from '../../storage/snapshot/key-snapshot-file.ts';
@@ -63,6 +64,7 @@ export class EnsembleSnapshotIntake {
    * arrived.
    */
   #collecting: TreeSnapshotWriter | undefined;
+  #task: Task | undefined;
   #finishing: Promise<void> | undefined;
   /** Aborted when the snapshot being finished is no longer needed. */
   #superseded = new AbortController();
@@ -115,9 +117,12 @@ export class EnsembleSnapshotIntake {
       join(snapshots.dir, SNAPSHOT_FILE),
       this.#history.tree,
     );
+    this.#task?.[Symbol.dispose]();
+    this.#task = startTask("receiving ZooKeeper's nodes", 'keys');
   }
 
   async addNodes(nodes: readonly SnapshotNode[]): Promise<void> {
+    this.#task?.advance(nodes.length);
     await this.#collecting?.addNodes(nodes);
   }
 
@@ -137,6 +142,7 @@ export class EnsembleSnapshotIntake {
   finishIfReady(): void {
     const { known, scope } = this.#options;
     if (this.#collecting === undefined || !this.#history.isSynced) return;
+    this.#task?.[Symbol.dispose]();
     if (this.#history.zxid < this.#requiredZxid) {
       this.#lagTimer ??= setTimeout(() => this.#failLagging(), LAG_TIMEOUT_MS);
       return;
@@ -174,6 +180,7 @@ export class EnsembleSnapshotIntake {
     if (!this.#history.isSynced) this.#superseded.abort();
     clearTimeout(this.#lagTimer);
     this.#lagTimer = undefined;
+    this.#task?.[Symbol.dispose]();
     const collecting = this.#collecting;
     this.#collecting = undefined;
     await collecting?.discard();
@@ -188,6 +195,7 @@ export class EnsembleSnapshotIntake {
   async #finish(writer: TreeSnapshotWriter, index: number, superseded: AbortSignal): Promise<void> {
     const { known, scope, snapshots, onSnapshotReady } = this.#options;
     const { tree } = this.#history;
+    using _ = startTask('verifying a snapshot');
     const rows = await writer.end();
     const signal = AbortSignal.any([this.#options.signal, superseded]);
     const reason = await this.#findDivergence(writer.path, tree, signal);

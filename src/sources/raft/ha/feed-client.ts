@@ -1,6 +1,7 @@
 import { mkdir, open } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
+import { startTask } from '../../../base/tasks.ts';
 import { corruptFeed, FeedDecoder } from '../../../learner/ha/feed-frames.ts';
 import { withoutFatalErrors } from '../../../learner/ha/passive-errors.ts';
 import type { RunningSyncer } from '../../../server/admin-client.ts';
@@ -71,6 +72,7 @@ async function* chunksOf(stream: AsyncIterable<unknown>, url: string): AsyncGene
 }
 
 async function writeParts(stream: AsyncIterable<Buffer>, dir: string): Promise<void> {
+  using task = startTask("copying the active instance's state", 'bytes');
   await mkdir(dir, { mode: 0o700 });
   const file = await open(join(dir, 'data.mdb'), 'w', 0o600);
   const decoder = new FeedDecoder();
@@ -78,6 +80,7 @@ async function writeParts(stream: AsyncIterable<Buffer>, dir: string): Promise<v
   let unflushed = 0;
   try {
     for await (const chunk of stream) {
+      task.advance(chunk.length);
       for (const frame of decoder.push(chunk)) {
         if (frame.kind === 'part') {
           await file.writeFile(frame.bytes);
