@@ -26,10 +26,11 @@ export async function readMetricAfter(
   name: string,
   signal: AbortSignal,
 ): Promise<number> {
-  using _ = startTask(`waiting for ${port.url} to load its data and apply its log`);
+  using task = startTask(`waiting for ${port.url} to load its data and apply its log`, 'entries');
   let progress = 0;
   const read = async (until: AbortSignal): Promise<number> => {
     let target: number | undefined;
+    let first: number | undefined;
     let applied = -1;
     for (let polls = 1; ; polls += 1) {
       const metrics = await readUnlessBusy(port);
@@ -41,7 +42,12 @@ export async function readMetricAfter(
       if (applied >= target) return requireMetric(metrics, name);
       if (applied < committed) progress += 1;
       applied = metrics.value(APPLIED_METRIC) ?? 0;
-      if (applied < target) await pause(Math.min(POLL.maxMs, polls * POLL.firstMs), until);
+      if (applied >= target) continue;
+      if (!metrics.isInstallingSnapshot) {
+        first ??= applied;
+        task.report(applied - first, target - first);
+      }
+      await pause(Math.min(POLL.maxMs, polls * POLL.firstMs), until);
     }
   };
   const text = `it has not applied entry ${index}, and made no progress for ${STALLED_MS / 1_000} s`;

@@ -75,8 +75,9 @@ export const SCENARIOS = {
     world.listeners.add(event => {
       if (event.startsWith('operation: '))
         for (const each of world.clusters) each.hasWatches = true;
+      // An undo compacts the rehearsal's data, which has that key, before it replaces it.
       for (const { name, state } of world.members)
-        assert(state.compacted < 0, `${name} was compacted`);
+        assert(state.compacted < 0 || state.promotionKey, `${name} was compacted`);
     });
     const operations = [
       'failover',

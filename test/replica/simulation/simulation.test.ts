@@ -104,7 +104,8 @@ afterAll(() => simulation[Symbol.asyncDispose]());
 
 for (const scenario of Object.keys(TITLES) as Name[]) {
   test(TITLES[scenario], async () => {
-    for (const seed of SCENARIO_SEEDS) {
+    const isLong = scenario.startsWith('slow-') && !IS_NIGHTLY;
+    for (const seed of isLong ? [1] : SCENARIO_SEEDS) {
       const { failure } = await simulation.run({ seed, scenario });
       expect(failure, `--scenario ${scenario} --seed ${seed}`).toBeUndefined();
     }
