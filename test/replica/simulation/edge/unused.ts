@@ -31,6 +31,7 @@ export class ClientWatch {
   readonly clients = { registrations: [], locks: [], leaders: [], applications: [] };
   readonly start = nothing;
   readonly restartsIn = nothing;
+  readonly skipIn = nothing;
   readonly graceWarningsIn = nothing;
 }
 
