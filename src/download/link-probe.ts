@@ -18,7 +18,7 @@ export type Choice = 'gzip' | 'plain';
  */
 export class LinkProbe {
   readonly #sample = new GzipSample();
-  readonly #meter = new Meter();
+  readonly #window = new RateWindow();
   readonly #isLocal: () => boolean;
   readonly #gzipRate: number;
   #wasSlow = false;
@@ -34,7 +34,7 @@ export class LinkProbe {
 
   /** In bytes per second, as last measured; 0 before that. */
   get rate(): number {
-    return this.#meter.rate;
+    return this.#window.rate;
   }
 
   /**
@@ -44,10 +44,10 @@ export class LinkProbe {
    */
   add(chunk: Uint8Array, waitedMs: number, totalBytes: number): Choice | undefined {
     this.#sample.add(chunk);
-    if (!this.#meter.add(chunk.length, waitedMs)) return undefined;
+    if (!this.#window.add(chunk.length, waitedMs)) return undefined;
     const pays = (ratio: number): boolean => {
       const rate = Math.min(this.#gzipRate, this.rate * gzipSpeedup(this.rate, ratio));
-      return this.#meter.isOvertakenAt(rate, totalBytes);
+      return this.#window.isOvertakenAt(rate, totalBytes);
     };
     // The sample is compressed only if the best case would pay.
     const wasSlow = this.#wasSlow;
@@ -60,7 +60,7 @@ export class LinkProbe {
 
 /** Checks a `LinkProbe`'s choice of gzip, which is wrong if the member's CPU was the limit. */
 export class GzipProbe {
-  readonly #meter = new Meter();
+  readonly #window = new RateWindow();
   readonly #plainRate: number;
   #slowMeasurements = 0;
 
@@ -71,19 +71,19 @@ export class GzipProbe {
 
   /** In bytes per second after decompression, as last measured. */
   get rate(): number {
-    return this.#meter.rate;
+    return this.#window.rate;
   }
 
   /** Like `LinkProbe.add`. */
   add(chunk: Uint8Array, waitedMs: number, totalBytes: number): Choice | undefined {
-    if (!this.#meter.add(chunk.length, waitedMs)) return undefined;
-    const isSlow = this.#meter.isOvertakenAt(this.#plainRate, totalBytes);
+    if (!this.#window.add(chunk.length, waitedMs)) return undefined;
+    const isSlow = this.#window.isOvertakenAt(this.#plainRate, totalBytes);
     this.#slowMeasurements = isSlow ? this.#slowMeasurements + 1 : 0;
     return this.#slowMeasurements < SLOW_GZIP_MEASUREMENTS ? 'gzip' : 'plain';
   }
 }
 
-class Meter {
+class RateWindow {
   rate = 0;
   #receivedBytes = 0;
   #bytes = 0;
