@@ -1,7 +1,7 @@
 import { SyncerError } from '../base/errors/errors.ts';
 import type { ByteString } from '../base/model/bytes.ts';
 import type { Entry } from '../etcd/wire/types.ts';
-import type { KeyWrite, Replayed } from './replay/replay.ts';
+import type { Replayed } from './replay/replay.ts';
 import { payloadOf } from './request.ts';
 import { type Interval, includes, type Selection } from './selection.ts';
 
@@ -32,11 +32,6 @@ export class EntryFilter {
     if (entry !== undefined) return users.includes(userOf(entry));
     const text = `etcd does not store who wrote revision ${revision}: leave out --user, or read a history or a WAL that has it`;
     throw new SyncerError('CONFIG_INVALID', text);
-  }
-
-  selectsWrite({ key, record }: KeyWrite): boolean {
-    const { onlyDeletes, isSelected } = this.#selection;
-    return !(onlyDeletes && record) && isSelected?.(key) !== false;
   }
 }
 

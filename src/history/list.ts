@@ -10,7 +10,7 @@ import { requireTimes } from './replay/target.ts';
 import type { Timeline } from './replay/timeline.ts';
 import type { Workspace } from './replay/workspace.ts';
 import { payloadOf } from './request.ts';
-import { ALWAYS, type Selection } from './selection.ts';
+import { ALWAYS, type Selection, selectsWrite } from './selection.ts';
 import type { Base } from './store/layout.ts';
 import type { TimeMark } from './store/time-marks.ts';
 
@@ -29,8 +29,8 @@ export interface ListedEntry extends Pick<Replayed, 'revision' | 'doubt'> {
   readonly request: string | undefined;
   /** Those that pass the filter. */
   readonly writes: readonly KeyWrite[];
-  /** The data before the entry. Valid until the next item is requested. */
-  readonly before: StateReader;
+  /** Has the keys of `writes` as before the entry. Valid until the next item is requested. */
+  readonly before: Pick<StateReader, 'getKey'>;
 }
 
 /** Every timeline is announced, even if the filter excludes it, so that no gap goes unnoticed. */
@@ -53,7 +53,7 @@ export async function* listHistory(
     yield { kind: 'timeline', timeline };
     const base = baseFor(timeline, filter);
     if (base !== undefined) {
-      await using replay = await Replay.open(timeline, base, workspace);
+      await using replay = await Replay.open(timeline, base, workspace, { selection: filter });
       // Snapshots of one cluster may overlap.
       const next = timeline.rowsUpTo === undefined ? undefined : timelines[i + 1];
       for await (const entry of listEntries(timeline, replay, filter)) {
@@ -102,7 +102,7 @@ async function* listEntries(
   const filter = new EntryFilter(selection, { from: firstIndex, to: lastIndex ?? ALWAYS.to });
   const listsAll = isSelected === undefined && !onlyDeletes;
   const selectedIn = (changes: readonly Change[]): KeyWrite[] =>
-    [...writesOf(changes)].filter(write => filter.selectsWrite(write));
+    [...writesOf(changes)].filter(write => selectsWrite(selection, write));
   const isListed = ({ changes }: Pick<Replayed, 'changes'>): boolean =>
     (listsAll && changes.some(({ kind }) => NOTABLE.includes(kind))) ||
     selectedIn(changes).length > 0;

@@ -29,6 +29,14 @@ export function includes({ from, to, parts }: Intervals, value: number): boolean
   return parts?.some(part => includes(part, value)) ?? (from <= value && value <= to);
 }
 
+/** Tests the key and the kind of a write. A delete has no `record`. */
+export function selectsWrite(
+  { onlyDeletes, isSelected }: Selection,
+  { key, record }: { readonly key: ByteString; readonly record?: object | undefined },
+): boolean {
+  return !(onlyDeletes && record) && isSelected?.(key) !== false;
+}
+
 /**
  * Returns a test for the keys that have one of the prefixes, match one of the patterns or are
  * listed, or undefined if there are none. In a pattern, `*` stands for any bytes, including `/`.

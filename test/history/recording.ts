@@ -16,7 +16,7 @@ import { closeStorage, openStorage, type Storage } from '../../src/storage/data-
 
 export const CLUSTER_ID = 7n;
 
-const request = (field: number, body: Writer) =>
+export const request = (field: number, body: Writer) =>
   new Writer(32).bytesField(field, body.take()).bytesField(100, Uint8Array.of(8, 1)).take();
 export const put = (key: string, value = 'v') =>
   request(4, new Writer(32).textField(1, key).textField(2, value));

@@ -199,6 +199,19 @@ function note(text: string): void {
   process.stderr.write(`note: ${runnable(text).split('\n').map(printable).join('\n')}\n`);
 }
 
+/** True if the service is extending the timeline with this cluster's writes. */
+export function isRecordedFrom({ clusterId, primary }: LiveCluster, timeline: Timeline): boolean {
+  const { endMs = 0, endsInGap, isContinued } = timeline;
+  const isFresh = performance.timeOrigin - endMs < STALE_MS && endMs <= Date.now();
+  return (
+    isFresh &&
+    !endsInGap &&
+    !isContinued &&
+    primary === 'source' &&
+    clusterId === timeline.clusterId
+  );
+}
+
 /** Says so if the cluster has later writes than the input, which ends at `revision`. */
 export function describeLag(
   { cluster }: Pick<HistoryInput, 'cluster'>,

@@ -11,11 +11,12 @@ import { RevertPlan } from '../../history/undo/plan.ts';
 import { earliestTime, findSpan } from '../../history/undo/span.ts';
 import { type KeyAction, Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../../pair/live-cluster.ts';
+import { planFromCluster } from '../../pair/recent-writes.ts';
 import { checkpointKeysOf, findMapping, requireUnmirrored } from '../../pair/undo-mapping.ts';
 import { addOptions, parseClusterId } from '../options/command-options.ts';
 import { printLines } from '../terminal/command-io.ts';
-import { addInputFlags, type InputFlags } from './flags.ts';
-import { describeLag, type HistoryInput, withHistory } from './input.ts';
+import { addInputFlags, endpointsOf, type InputFlags } from './flags.ts';
+import { describeLag, type HistoryInput, isRecordedFrom, withHistory } from './input.ts';
 import { describeUnsearched } from './report.ts';
 import { addSelectionFlags, type SelectionFlags, selectionOf } from './selection.ts';
 import { planLines, resultLines, type UndoReport, undoJson } from './undo-report.ts';
@@ -82,9 +83,14 @@ async function runUndo(flags: UndoFlags, given: Selection, input: HistoryInput):
 
   const checkpointKeys = checkpointKeysOf(config, cluster);
   const options = { timelines, span, selection, nameOf, checkpointKeys, workspace };
-  await using plan = await RevertPlan.read(options);
-  if (allowCluster === undefined) requireUnmirrored(config, cluster, plan);
   using client = await sourceCluster(cluster.context).connect({ clusterId: cluster.clusterId });
+  // Other endpoints may lead to a restored cluster with the same ID, and other writes.
+  const isRecorded =
+    !endpointsOf(flags) && span.every(part => isRecordedFrom(cluster, part.timeline));
+  const mayAsk = isRecorded && flags.endedLeases !== 'regrant';
+  const recent = mayAsk ? await planFromCluster(client, cluster, options) : undefined;
+  await using plan = recent ?? (await RevertPlan.read(options));
+  if (allowCluster === undefined) requireUnmirrored(config, cluster, plan);
   const isOrigin = allowCluster === undefined && isOriginOf(cluster, timeline);
   const minRevision = isOrigin ? ((selection.revisions ?? plan.revisions)?.to ?? 0) : 0;
   const { logger } = context;

@@ -35,7 +35,7 @@ export function snapshotAt(snapshot: SnapshotFile, revision: number): KeySnapsho
     meta: { ...meta, revision, compactRevision },
     leases: () => snapshot.leases(),
     async *rows() {
-      for await (const rows of snapshot.rows()) {
+      for await (const rows of snapshot.rows('ascending', 'loading the snapshot')) {
         const kept = rows.filter(row => row.revision <= revision);
         yield kept;
         if (kept.length < rows.length) return;
@@ -54,20 +54,25 @@ export async function* revisionsAfter(
   let current = { revision: from, rows: [] as SnapshotRow[] };
   for await (const rows of snapshot.rows()) {
     const complete: PastRevision[] = [];
-    for (const { key, revision, record } of rows) {
+    for (const row of rows) {
+      const { revision } = row;
       if (revision <= from) continue;
       if (revision > current.revision) {
         if (current.rows.length > 0) complete.push(current);
         current = { revision, rows: [] };
       }
-      const copy = record && { ...record, value: Buffer.from(record.value) };
-      current.rows.push({ key, revision, record: copy });
+      current.rows.push(copyOf(row));
     }
     yield complete;
   }
   if (current.rows.length > 0) yield [current];
   const { revision } = snapshot.meta;
   if (revision > current.revision) yield [{ revision, rows: [] }];
+}
+
+/** A row's value is a view, which keeps a whole block of the file in memory. */
+export function copyOf({ key, revision, record }: SnapshotRow): SnapshotRow {
+  return { key, revision, record: record && { ...record, value: Buffer.from(record.value) } };
 }
 
 /** @param state the data before the revision */

@@ -16,7 +16,7 @@ import type { SourceFacts } from '../store/source-facts.ts';
 import { TimeMarks } from '../store/time-marks.ts';
 import { oldestRevision } from './past-revisions.ts';
 import type { RawLog } from './raw-logs.ts';
-import { EMPTY_BASE, type Timeline } from './timeline.ts';
+import { EMPTY_BASE, type ReplayInput, type Timeline } from './timeline.ts';
 
 /** The requests that can add a revision. */
 const REVISING: readonly Request['kind'][] = ['put', 'delete-range', 'txn', 'lease-revoke'];
@@ -91,7 +91,7 @@ function timelineOf(
     marks: async () => marks,
     open: async base => {
       const snapshot = base === EMPTY_BASE ? undefined : await SnapshotFile.open(backup, 'known');
-      const entries = log.entries(base.index);
+      const entries: ReplayInput['entries'] = () => log.entries(base.index);
       const close = async (): Promise<void> => await snapshot?.close();
       return { snapshot, facts, marks, lastIndex, commit, entries, [Symbol.asyncDispose]: close };
     },

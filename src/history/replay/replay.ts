@@ -7,10 +7,12 @@ import type { Applied, Change, KeyRecord } from '../../base/model/changes.ts';
 import { startTask } from '../../base/tasks.ts';
 import { type Entry, EntryType } from '../../etcd/wire/types.ts';
 import { loadState } from '../../storage/snapshot/load-state.ts';
+import type { KeySnapshot, SnapshotRow } from '../../storage/snapshot/snapshot-file.ts';
 import { MAX_REPLAY_BYTES, State } from '../../storage/state/state.ts';
 import type { Base } from '../store/layout.ts';
 import { readCarried, type Uncertainty } from './carried.ts';
-import { changesOf, revisionsAfter, snapshotAt } from './past-revisions.ts';
+import { Footprint, type Interest } from './footprint.ts';
+import { changesOf, copyOf, revisionsAfter, snapshotAt } from './past-revisions.ts';
 import { type EraProfile, profileAt } from './profiles.ts';
 import type { ReplayInput, Timeline } from './timeline.ts';
 import type { Workspace } from './workspace.ts';
@@ -38,6 +40,8 @@ export class Replay implements AsyncDisposable {
   readonly state: State;
   readonly #workspace: Workspace;
   readonly #dir: string;
+  /** undefined if the state has all keys. */
+  #footprint: Footprint | undefined;
   #uncertain: Uncertainty = { count: 0, entries: [] };
   /** Since the last commit. */
   #held = { changes: 0, bytes: 0 };
@@ -51,12 +55,20 @@ export class Replay implements AsyncDisposable {
     this.#dir = dir;
   }
 
-  static async open(timeline: Timeline, base: Base, workspace: Workspace): Promise<Replay> {
+  /** @param interest lets the state leave out the keys that neither it nor an entry needs */
+  static async open(
+    timeline: Timeline,
+    base: Base,
+    workspace: Workspace,
+    interest?: Interest,
+  ): Promise<Replay> {
     const input = await timeline.open(base);
     let replay: Replay | undefined;
     try {
       const dir = await mkdtemp(join(workspace.dir, 'state-'));
       replay = new Replay(input, await State.open(dir, timeline.clusterId, 'raft'), workspace, dir);
+      replay.#footprint =
+        interest && (await Footprint.read(input, base, interest, workspace.signal));
       await replay.#load(base);
       return replay;
     } catch (error) {
@@ -70,7 +82,7 @@ export class Replay implements AsyncDisposable {
     return this.#uncertain;
   }
 
-  /** The number of rows in the base's `key` bucket. */
+  /** The number of rows in the base's `key` bucket, for a replay of all keys. */
   get baseRows(): number {
     return this.#baseRows;
   }
@@ -91,9 +103,10 @@ export class Replay implements AsyncDisposable {
     using task = startTask('replaying the log', 'entries', Math.max(0, remaining));
     if (state.resolved.index >= lastIndex) return;
     let profile = profileAt(input.facts, state.resolved.index + 1, state.membership);
-    for await (const entries of input.entries) {
+    for await (const entries of input.entries()) {
       this.#workspace.signal.throwIfAborted();
       for (const entry of entries) {
+        if (this.#footprint?.covers(entry) === false) return;
         const { index, term } = entry;
         if (index > profile.lastIndex || state.membership !== profile.membership)
           profile = profileAt(input.facts, index, state.membership);
@@ -130,8 +143,11 @@ export class Replay implements AsyncDisposable {
       for (const past of revisions) {
         const [changes, { revision }] = [changesOf(past, state), past];
         yield { entry: undefined, changes, revision, doubt: undefined, alternatives: undefined };
-        state.advance(state.resolved, changes);
-        this.#held.changes += changes.length;
+        const kept = changes.filter(
+          each => !('key' in each) || this.#footprint?.admit(each) !== false,
+        );
+        state.advance(state.resolved, kept);
+        this.#held.changes += kept.length;
       }
       task.report(state.revision - from);
       if (this.#isCommitDue) await this.#commit();
@@ -142,18 +158,20 @@ export class Replay implements AsyncDisposable {
     const { snapshot } = this.input;
     if (snapshot === undefined) return;
     const workspace = this.#workspace;
-    await workspace.requireSpace(snapshot.meta.bytes);
-    this.#baseRows = (await snapshot.verify()).rows;
-    using task = startTask('loading the snapshot', 'rows', this.#baseRows);
+    const isWhole = this.#footprint === undefined;
+    if (isWhole) await workspace.requireSpace(snapshot.meta.bytes);
+    // Reading the rows validates them too, and a checksum vouches for the rest of the file.
+    if (isWhole || !snapshot.meta.hasHash) this.#baseRows = (await snapshot.verify()).rows;
+    const past = snapshotAt(snapshot, revision);
     const carried = await readCarried(snapshot);
     const position = { index, term: snapshot.meta.term };
     const store = await this.state.openGeneration(index);
     const { signal } = workspace;
     try {
-      await loadState(snapshotAt(snapshot, revision), store, {
+      await loadState({ ...past, rows: () => this.#neededRows(past) }, store, {
         position,
         membership: carried?.membership,
-        onProgress: task.report,
+        onProgress: () => undefined,
         signal,
       });
     } catch (error) {
@@ -165,6 +183,15 @@ export class Replay implements AsyncDisposable {
     if (carried === undefined) return;
     this.state.advance(position, [{ kind: 'alarms', alarms: carried.alarms }]);
     this.#uncertain = carried.uncertain;
+  }
+
+  async *#neededRows(snapshot: KeySnapshot): AsyncGenerator<readonly SnapshotRow[]> {
+    const footprint = this.#footprint;
+    for await (const rows of snapshot.rows()) {
+      this.#workspace.signal.throwIfAborted();
+      await this.#workspace.keepSpace();
+      yield footprint ? rows.filter(row => footprint.admit(row)).map(copyOf) : rows;
+    }
   }
 
   get #isCommitDue(): boolean {
@@ -220,7 +247,7 @@ function isAmbiguous({ type }: Entry, { outcome }: Applied): boolean {
 /** A write to one key. `record` is undefined for a delete. */
 export interface KeyWrite {
   readonly key: ByteString;
-  readonly record?: KeyRecord;
+  readonly record?: KeyRecord | undefined;
 }
 
 /** Yields the writes among an entry's changes, in the order in which etcd stored them. */

@@ -1,5 +1,7 @@
 import { stat } from 'node:fs/promises';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
+import type { AuthState } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { damaged } from '../store/damaged.ts';
@@ -44,6 +46,7 @@ export function storedTimeline(
     lastIndex: Math.max(lastIndex, commit),
     endsInGap: false,
     marks: base => readMarks(dir, base),
+    authAt: base => readAuth(folder, base),
     open: base => openInput(folder, base, commit),
   };
 }
@@ -63,6 +66,19 @@ async function readMarks(dir: string, base: Base): Promise<TimeMarks> {
   return await TimeMarks.read(pathsAfter((await listFiles(dir)).times, base));
 }
 
+async function findBase({ bases }: TimelineFolder, base: Base): Promise<string> {
+  // A command may have computed the base in its own folder.
+  const path = bases.findLast(({ index }) => index === base.index)?.path;
+  if (path !== undefined && (await unlessMissing(stat(path))) !== undefined) return path;
+  throw new SyncerError('HISTORY_RANGE', 'the oldest part of the history has just expired');
+}
+
+async function readAuth(folder: TimelineFolder, base: Base): Promise<AuthState> {
+  if (base.index === 0) return NEW_AUTH_STATE;
+  await using snapshot = await SnapshotFile.open(await findBase(folder, base), 'known');
+  return snapshot.meta.auth;
+}
+
 async function openInput(folder: TimelineFolder, base: Base, commit: number): Promise<ReplayInput> {
   const { dir, clusterId } = folder;
   const facts = await factsFile(dir).read();
@@ -70,10 +86,7 @@ async function openInput(folder: TimelineFolder, base: Base, commit: number): Pr
   // In this order, the segments hold every entry that has a mark.
   const marks = await readMarks(dir, base);
   const { segments } = await listFiles(dir);
-  // A command may have computed the base in its own folder.
-  const path = folder.bases.findLast(({ index }) => index === base.index)?.path;
-  if (path === undefined || (await unlessMissing(stat(path))) === undefined)
-    throw new SyncerError('HISTORY_RANGE', 'the oldest part of the history has just expired');
+  const path = await findBase(folder, base);
   const reader = await SegmentReader.open(pathsAfter(segments, base), clusterId);
   const lastIndex = Math.max(marks.last?.index ?? 0, base.index, commit);
   let snapshot: SnapshotFile | undefined;
@@ -90,7 +103,7 @@ async function openInput(folder: TimelineFolder, base: Base, commit: number): Pr
     await close();
     throw error;
   }
-  const entries = reader.entries(base.index, lastIndex);
+  const entries: ReplayInput['entries'] = () => reader.entries(base.index, lastIndex);
   return { snapshot, facts, marks, lastIndex, entries, [Symbol.asyncDispose]: close };
 }
 

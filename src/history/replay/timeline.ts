@@ -1,3 +1,4 @@
+import type { AuthState } from '../../base/model/changes.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import type { Base } from '../store/layout.ts';
@@ -30,6 +31,8 @@ export interface Timeline {
   readonly assumption?: string | undefined;
   /** Reads the time marks from a base on. */
   marks(base: Base): Promise<TimeMarks>;
+  /** Reads the users and roles of a recorded base, without verifying the whole file. */
+  authAt?(base: Base): Promise<AuthState>;
   open(base: Base): Promise<ReplayInput>;
 }
 
@@ -43,5 +46,6 @@ export interface ReplayInput extends AsyncDisposable {
   readonly lastIndex: number;
   /** If set, later entries may not have been committed. */
   readonly commit?: number;
-  readonly entries: AsyncIterable<readonly Entry[]>;
+  /** Each call reads them from the base on. */
+  entries(): AsyncIterable<readonly Entry[]>;
 }

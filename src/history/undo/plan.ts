@@ -12,7 +12,7 @@ import type { Uncertainty } from '../replay/carried.ts';
 import { type KeyWrite, Replay, type Replayed, writesOf } from '../replay/replay.ts';
 import type { Timeline } from '../replay/timeline.ts';
 import type { Workspace } from '../replay/workspace.ts';
-import { ALWAYS, type Interval, type Selection } from '../selection.ts';
+import { ALWAYS, type Interval, type Selection, selectsWrite } from '../selection.ts';
 import type { Span, SpanPart } from './span.ts';
 
 /** A key's record before the writes. The value is in a file, since there can be gigabytes. */
@@ -43,6 +43,16 @@ export interface PlannedKey {
    */
   laterRevision: number;
 }
+
+/** A write as a live cluster reports it. Only a selected one needs its records. */
+export interface KnownWrite {
+  readonly key: ByteString;
+  readonly revision: number;
+  readonly selected: Readonly<Record<'previous' | 'record', KeyRecord | undefined>> | undefined;
+}
+
+/** The data before a write. */
+type Before = Pick<StateReader, 'getKey' | 'getLease'>;
 
 export interface PlanOptions {
   readonly timelines: readonly Timeline[];
@@ -90,11 +100,35 @@ export class RevertPlan implements AsyncDisposable {
   }
 
   /** Throws HISTORY_RANGE unless the span has all the revisions. */
-  static async read(options: PlanOptions): Promise<RevertPlan> {
+  static read(options: PlanOptions): Promise<RevertPlan> {
+    return RevertPlan.#create(options, plan => plan.#fill());
+  }
+
+  /** @param writes oldest first: the selected ones, and all later ones to their keys */
+  static of(
+    options: PlanOptions,
+    writes: AsyncIterable<KnownWrite>,
+    endRevision: number,
+  ): Promise<RevertPlan> {
+    return RevertPlan.#create(options, async plan => {
+      for await (const { key, revision, selected } of writes) {
+        const before = { getKey: () => selected?.previous, getLease: () => undefined };
+        if (selected) await plan.#addWrite({ key, record: selected.record }, revision, before);
+        else plan.#noteLaterWrite(key, revision);
+      }
+      plan.endRevision = endRevision;
+    });
+  }
+
+  static async #create(
+    options: PlanOptions,
+    fill: (plan: RevertPlan) => Promise<void>,
+  ): Promise<RevertPlan> {
     const path = join(options.workspace.dir, 'old-values');
     const plan = new RevertPlan(options, await open(path, 'w+', 0o600));
     try {
-      await plan.#fill();
+      await fill(plan);
+      await plan.#valueWriter.end();
       return plan;
     } catch (error) {
       await plan[Symbol.asyncDispose]();
@@ -125,7 +159,6 @@ export class RevertPlan implements AsyncDisposable {
   async #fill(): Promise<void> {
     const { timelines, span, selection } = this.#options;
     for (const part of span) if (!this.#isDamaged) await this.#readPart(part);
-    await this.#valueWriter.end();
     const { from = 0, to = 0 } = selection.revisions ?? {};
     if (this.endRevision >= to) return;
     const next = timelines.find(({ id }) => id > (span.at(-1)?.timeline.id ?? 0));
@@ -136,8 +169,8 @@ export class RevertPlan implements AsyncDisposable {
 
   async #readPart({ timeline, base, indexes }: SpanPart): Promise<void> {
     const { selection, workspace } = this.#options;
-    await using replay = await Replay.open(timeline, base, workspace);
-    await workspace.requireSpace(replay.input.snapshot?.meta.bytes ?? 0);
+    const interest = { selection, keys: this.#keys.keys() };
+    await using replay = await Replay.open(timeline, base, workspace, interest);
     const { state } = replay;
     if (state.revision > this.endRevision) this.#noteMissedWrites(state);
     const filter = new EntryFilter(selection, indexes);
@@ -177,30 +210,32 @@ export class RevertPlan implements AsyncDisposable {
     const { changes, revision } = replayed;
     const isSelected = changes.length > 0 && filter?.selects(replayed) === true;
     if (isSelected && changes.some(({ kind }) => kind === 'auth')) this.authChanges += 1;
-    const { checkpointKeys = [] } = this.#options;
+    const { selection, checkpointKeys = [] } = this.#options;
     const isMirrored =
       isSelected && changes.some(each => each.kind === 'put' && checkpointKeys.includes(each.key));
     for (const write of writesOf(changes)) {
-      const known = this.#keys.get(write.key);
-      if (isSelected && filter.selectsWrite(write)) {
+      if (isSelected && selectsWrite(selection, write)) {
         this.hasMirroredWrites ||= isMirrored;
-        this.revisions = { from: this.revisions?.from ?? revision, to: revision };
-        await this.#addWrite(write, state, known?.laterRevision === 0 ? known : undefined);
-      } else if (known !== undefined) known.laterRevision = revision;
+        await this.#addWrite(write, revision, state);
+      } else this.#noteLaterWrite(write.key, revision);
     }
   }
 
-  /** @param known the plan for the selected writes that directly precede this one */
-  async #addWrite(
-    { key, record }: KeyWrite,
-    state: StateReader,
-    known?: PlannedKey,
-  ): Promise<void> {
+  #noteLaterWrite(key: ByteString, revision: number): void {
+    const known = this.#keys.get(key);
+    if (known !== undefined) known.laterRevision = revision;
+  }
+
+  async #addWrite({ key, record }: KeyWrite, revision: number, state: Before): Promise<void> {
+    this.revisions = { from: this.revisions?.from ?? revision, to: revision };
     const name = this.#options.nameOf(key);
     if (name === undefined) {
       this.outOfScope += 1;
       return;
     }
+    const earlier = this.#keys.get(key);
+    // The plan for the selected writes that directly precede this one.
+    const known = earlier?.laterRevision === 0 ? earlier : undefined;
     const old = known ? undefined : state.getKey(key);
     const after = record && {
       createRevision: record.createRevision,
@@ -217,11 +252,12 @@ export class RevertPlan implements AsyncDisposable {
     });
   }
 
-  async #keep({ createRevision, lease, value }: KeyRecord, state: StateReader): Promise<OldRecord> {
+  async #keep({ createRevision, lease, value }: KeyRecord, state: Before): Promise<OldRecord> {
     const ttl = lease === 0n ? undefined : state.getLease(lease)?.ttl;
     if (ttl !== undefined) this.leaseTtls.set(lease, ttl);
     const offset = this.#valueBytes;
     this.#valueBytes += value.length;
+    await this.#options.workspace.keepSpace();
     await this.#valueWriter.write(value);
     return { createRevision, lease, offset, length: value.length };
   }
