@@ -66,10 +66,7 @@ export interface CompareOptions extends PaceLimits {
 
 export interface CheckOptions extends CompareOptions {
   readonly source: EtcdClient;
-  /**
-   * Aligns the two clusters when the destination has no checkpoint. By default, the checkpoint is
-   * used.
-   */
+  /** Aligns the two clusters if the destination is a replica, which has no checkpoint. */
   readonly align?: (options: AlignOptions) => Promise<Alignment>;
   readonly withLeases: boolean;
   readonly withAuth: boolean;
@@ -325,7 +322,7 @@ export class Check {
 
   async #checkLeases(pairs: Alignment['pairs']): Promise<void> {
     using task = this.#startTask('checking leases', 'leases');
-    const { source, destination, filter, share, seed } = this.#options;
+    const { source, destination, filter, share, seed, align } = this.#options;
     const scope = new LeaseScope(filter, undefined);
     const options = {
       source,
@@ -334,7 +331,8 @@ export class Check {
       checkpointPrefix: this.#options.checkpointPrefix,
       keepsForeign: !this.#ownership.leases,
       replicates: scope.isFiltered ? (key: ByteString) => scope.replicates(key) : undefined,
-      share,
+      // A replica forwards each query for a TTL to the source, which would be compared with itself.
+      share: align === undefined ? share : 0,
       seed,
       pace: paceOf(this.#options),
       retryBudget: this.#retryBudget,
