@@ -115,6 +115,7 @@ export class KeyComparison {
       localKeys: state.confirmedReader,
       onProgress: done => {
         keys = done;
+        this.#access.queries.recordProgress();
       },
       retry: this.#retry,
       signal: this.#signal,

@@ -1,8 +1,8 @@
-import { toSyncerError } from '../../base/errors/errors.ts';
+import { Timeout, toSyncerError } from '../../base/errors/errors.ts';
 import { fromByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import { whileAdvancing } from '../../base/util/while-advancing.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { isGrpcProxy } from '../../etcd/client/grpc-proxy.ts';
@@ -31,6 +31,7 @@ export class SourceQueries {
   #mayCallStatus: boolean | undefined;
   #isProxy = false;
   #lastContactMs: number | undefined;
+  #progress = 0;
 
   /** @param signal cancels retries */
   constructor(resources: QueryResources, signal: AbortSignal) {
@@ -115,24 +116,28 @@ export class SourceQueries {
     }
   }
 
+  /** Records that a long read has advanced, for which `revisionWithin` may be waiting. */
+  recordProgress(): void {
+    this.#progress += 1;
+  }
+
   /**
-   * Retries a query for the source's revision. Returns undefined on timeout, and rejects on
-   * permanent errors.
+   * Retries a query for the source's revision. Returns undefined after `timeoutMs` without progress,
+   * and rejects on permanent errors.
    */
   async revisionWithin(
     timeoutMs: number,
     signal: AbortSignal,
     query: (deadline: AbortSignal) => Promise<number>,
   ): Promise<number | undefined> {
-    const deadline = withTimeout(signal, timeoutMs);
+    const before = this.#progress;
+    const progress = () => (this.#progress > before ? this.#progress : undefined);
     try {
-      return await this.retry(
-        "read the source's revision",
-        () => orAborted(query(deadline), deadline),
-        deadline,
+      return await whileAdvancing({ progress, stallMs: timeoutMs, signal }, until =>
+        this.retry("read the source's revision", () => orAborted(query(until), until), until),
       );
     } catch (error) {
-      if (deadline.aborted) return undefined;
+      if (error instanceof Timeout || signal.aborted) return undefined;
       throw error;
     }
   }

@@ -96,7 +96,7 @@ export class WatchSource implements SourceStream {
       auth: new SourceAuth({
         client,
         localAuth: () => state.auth,
-        saveDatabase: () => saveDatabase({ onProgress: () => undefined, signal }),
+        saveDatabase: () => saveDatabase({ onProgress: () => queries.recordProgress(), signal }),
         verify: () => history.verify(),
       }),
       fetchRevision: () => history.check(),

@@ -8,7 +8,7 @@ import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { toBigInt, toNumber } from '../../../etcd/client/int64.ts';
 
 const POLL_MS = 20;
-/** How long to wait for a member that has not applied the entry yet. */
+/** How long to wait for a member that applies no entries. */
 const APPLY_TIMEOUT_MS = 5_000;
 
 /**
@@ -22,13 +22,14 @@ export class ReferenceMember {
     this.#client = client;
   }
 
-  /** Waits until the member has applied the entry. Throws SOURCE_REFUSED on timeout. */
+  /** Waits until the member has applied the entry. Throws SOURCE_REFUSED if it stalls. */
   async waitForApplied(index: number): Promise<void> {
-    const deadline = performance.now() + APPLY_TIMEOUT_MS;
+    let last = { applied: -1, atMs: 0 };
     for (;;) {
       const applied = toNumber((await this.#client.status()).raftAppliedIndex);
       if (applied >= index) return;
-      if (performance.now() > deadline) {
+      if (applied > last.applied) last = { applied, atMs: performance.now() };
+      if (performance.now() - last.atMs > APPLY_TIMEOUT_MS) {
         throw new SyncerError(
           'SOURCE_REFUSED',
           `the reference member has only applied entries up to ${applied}`,
