@@ -1,6 +1,8 @@
 import { errorText, toSyncerError } from '../../base/errors/errors.ts';
+import { startTask } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { PromotionRequest } from '../../server/promotion/types.ts';
 import {
   describeLeftovers,
   type LeftoverStatus,
@@ -16,11 +18,16 @@ const SEARCH_TIMEOUT_MS = 2_000;
 const UNKNOWN_LEFTOVERS =
   "the standby may have keys, users or roles that a rehearsal's test has left";
 
+type Purpose = Pick<PromotionRequest, 'dryRun' | 'acceptLoss' | 'rehearsal'>;
+
 /** Returns a warning, if one is due. Never rejects. */
-export async function checkLeftovers(options: LeftoverOptions): Promise<string | undefined> {
+export async function checkLeftovers(
+  options: LeftoverOptions,
+  request: Purpose,
+): Promise<string | undefined> {
   const { client, checkpointKey } = options;
   let leftovers: Leftovers | undefined;
-  const doubt = await searchBriefly(options.signal, async (signal, startClock) => {
+  const doubt = await runSearch(request, options.signal, async (signal, startClock) => {
     const { checkpoint } = await readCheckpoint(client, checkpointKey);
     if (checkpoint === undefined || checkpoint.opening || checkpoint.seeding) return;
     leftovers = await Leftovers.open({ ...options, signal }, checkpoint);
@@ -44,23 +51,29 @@ export async function checkLeftovers(options: LeftoverOptions): Promise<string |
  * @param search starts the clock once it has found a rehearsal's record, so that a slow standby is
  *   not taken for one that has none
  */
-export async function searchBriefly(
+export async function runSearch(
+  { dryRun, acceptLoss, rehearsal }: Purpose,
   stopped: AbortSignal,
   search: (signal: AbortSignal, startClock: () => void) => Promise<void>,
 ): Promise<string | undefined> {
+  using _ = startTask("searching for a rehearsal's leftovers");
+  // A failover with a fence command begins with a dry run.
+  const isUrgent = !dryRun || (acceptLoss && !rehearsal);
   const limit = new AbortController();
   const signal = AbortSignal.any([stopped, limit.signal]);
   let timer: NodeJS.Timeout | undefined;
+  let hasRecord = false;
   const startClock = (): void => {
+    hasRecord = true;
     const reason = new Error(`a promotion waits at most ${SEARCH_TIMEOUT_MS / 1_000} s for it`);
-    timer = setTimeout(() => limit.abort(reason), SEARCH_TIMEOUT_MS);
+    if (isUrgent) timer = setTimeout(() => limit.abort(reason), SEARCH_TIMEOUT_MS);
   };
   try {
     await orAborted(search(signal, startClock), signal);
     return undefined;
   } catch (error) {
     // The promotion itself reports a standby that does not respond at all.
-    const isDown = timer === undefined && toSyncerError(error).code === 'DEST_UNREACHABLE';
+    const isDown = !hasRecord && toSyncerError(error).code === 'DEST_UNREACHABLE';
     return isDown || stopped.aborted ? undefined : `the search did not finish: ${errorText(error)}`;
   } finally {
     clearTimeout(timer);

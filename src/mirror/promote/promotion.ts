@@ -233,7 +233,7 @@ export class MirrorPromotion {
     this.#checks.collect(this.#options.findWarnings?.(replication, signal));
     await this.#assess(replication, signal);
     const { key } = this.#store(replication.destination.client);
-    await this.#checks.findLeftovers(replication, key, signal);
+    await this.#checks.findLeftovers(this.request, replication, key, signal);
     if (this.request.dryRun) {
       if (this.keepsHistory) await this.#checks.readHistory(replication, signal);
       await this.#checks.settled();

@@ -70,13 +70,15 @@ export class SideChecks {
   }
 
   async findLeftovers(
+    request: PromotionRequest,
     { destination, storage }: PromotionPipeline,
     checkpointKey: ByteString,
     signal: AbortSignal,
   ): Promise<void> {
     const { client, filter } = destination;
     const states = { resolved: storage.state, confirmed: storage.state.confirmedReader };
-    this.#leftovers = await checkLeftovers({ client, checkpointKey, filter, states, signal });
+    const options = { client, checkpointKey, filter, states, signal };
+    this.#leftovers = await checkLeftovers(options, request);
   }
 
   /** For --skip-compaction. Only the raft source knows the source's compactions. */

@@ -3,6 +3,7 @@ import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { keyPages } from '../../../etcd/paging/key-pages.ts';
+import type { PromotionRequest } from '../../../server/promotion/types.ts';
 import { findKeptAuth, findNewLearners, findNewNames } from '../../audit/additions.ts';
 import { describeItem } from '../../audit/auth-items.ts';
 import { isCleanAt, type LeftoverRecord, LeftoverStore } from '../../audit/leftover-record.ts';
@@ -10,7 +11,7 @@ import { ALL_KEYS, type Found, NAMES_SHOWN, summarize } from '../../audit/leftov
 import { type CheckpointAccess, hasOtherWrites, readMarks, writerOf } from '../../audit/marks.ts';
 import { knownAt } from '../../rehearsal/baseline.ts';
 import { readRehearsal } from '../../rehearsal/record.ts';
-import { describeSearch, searchBriefly } from '../leftover-check.ts';
+import { describeSearch, runSearch } from '../leftover-check.ts';
 import type { StoredRecord } from './record.ts';
 
 /** Names a test's leftovers without a local state: the checkpoint's history says who has put a key. */
@@ -30,8 +31,8 @@ export class LeftoverSearch {
   }
 
   /** Returns the warnings that are due. Never rejects. */
-  async run(stopped: AbortSignal): Promise<string[]> {
-    let doubt = await searchBriefly(stopped, async (signal, startClock) => {
+  async run(request: PromotionRequest, stopped: AbortSignal): Promise<string[]> {
+    let doubt = await runSearch(request, stopped, async (signal, startClock) => {
       const record = await this.#readRecord();
       if (record === undefined) return;
       startClock();

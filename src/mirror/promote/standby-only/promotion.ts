@@ -172,7 +172,8 @@ export class StandbyOnlyPromotion {
       if (!this.#wasOpen) {
         if (!this.#isRecorded)
           await refuseForKubernetes(this.#context, client, this.#request, true);
-        const leftovers = await new LeftoverSearch(client, stored, this.#prefix).run(stopped);
+        const search = new LeftoverSearch(client, stored, this.#prefix);
+        const leftovers = await search.run(this.#request, stopped);
         const checking = checkDestinationCompaction(this.#context, undefined, stopped);
         const signal = AbortSignal.any([stopped, this.#cancelled.signal]);
         const leases = await this.#promote(client, signal);
