@@ -20,9 +20,7 @@ import type { ActiveInstance } from '../service/active-instance.ts';
 
 /**
  * Limits for one repair request, which blocks replication while it runs. `slow` limits the steps
- * for leases, users and roles. Recreating a lease takes about eight sequential requests to the
- * destination, and a user or role about four, so a request full of them would exceed TIMEOUT_MS on
- * a slow link.
+ * for leases, users and roles. A request full of them could exceed TIMEOUT_MS on a slow link or disk.
  */
 const LIMITS = { steps: MAX_REPAIRS, slow: 10, bytes: 1024 * 1024 } as const;
 /**

@@ -39,7 +39,9 @@ const LEASE = / lease$/;
 /**
  * Actions that each take several sequential requests. Keys, in contrast, are written in batches.
  */
-const SLOW = / (lease|user|role)$/;
+const SLOW = / (user|role)$/;
+/** Leases share their transactions, but etcd commits its database after each revocation. */
+const LEASES_PER_SLOW_STEP = 8;
 
 /** One action of a repair plan. */
 export interface RepairStep {
@@ -73,7 +75,7 @@ interface RepairChunk {
 /** Limits on the size of one chunk. */
 interface ChunkLimits {
   readonly steps: number;
-  /** Number of steps for leases, users and roles. */
+  /** Number of steps for users and roles. A lease counts as a fraction of one. */
   readonly slow: number;
   /** Total size of the subjects. */
   readonly bytes: number;
@@ -88,7 +90,9 @@ export function* chunksOf(
   let slow = 0;
   let bytes = 0;
   for (const step of steps) {
-    const slowCost = Number(SLOW.test(step.action));
+    const slowCost = LEASE.test(step.action)
+      ? 1 / LEASES_PER_SLOW_STEP
+      : Number(SLOW.test(step.action));
     const isFull =
       chunk.length >= limits.steps ||
       slow + slowCost > limits.slow ||

@@ -8,15 +8,16 @@ import type { KeyContent } from '../../etcd/paging/page-cursor.ts';
 import { authDifference } from './auth/auth-difference.ts';
 import { pickAuth, readNamedAuth } from './auth/scoped-changes.ts';
 import type { GuardedCommits } from './guarded-commits.ts';
-import { type ConfirmedState, type LeaseRecovery, leasedKeys } from './leases/lease-recovery.ts';
+import type { ConfirmedState, LeaseRecovery } from './leases/lease-recovery.ts';
 import { LeaseScope } from './leases/lease-scope.ts';
+import { leaseGroups, recreateLeases } from './leases/recreate.ts';
 import { foreignAuth, isSessionLease, type Ownership, ownershipOf } from './ownership.ts';
 import type { DestinationParts } from './parts.ts';
 import { type KeyOp, OpBuffer, opOf, splitOps } from './planner/key-op.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { liveLeases } from './state-pages.ts';
 
-/** Number of keys read at once. Their values are in memory together. */
+/** Number of keys or leases read at once. The responses are in memory together. */
 const READS_IN_FLIGHT = 16;
 
 /**
@@ -48,6 +49,8 @@ export interface RepairReport {
    */
   kept: number;
 }
+
+type KeysByLease = Map<bigint, readonly ByteString[]>;
 
 export interface RepairOptions {
   readonly commits: GuardedCommits;
@@ -91,92 +94,82 @@ export class Repair {
     await this.#commit(new Map());
     // Grant leases before the keys that may need them. Revoke them last, since a revoke deletes
     // their keys.
-    for (const id of leases) await this.#repairLease(id);
+    const groups = [...leaseGroups([...new Set(leases)])];
+    for (const ids of groups) await this.#repairLeases(ids);
     await this.#repairKeys(keys);
-    for (const id of leases) await this.#revokeUnwanted(id);
+    for (const ids of groups) await this.#revokeUnwanted(ids);
     await this.#repairAuth(users, roles);
     this.#destination.logger.warn({ ...this.#report }, 'repaired the destination');
     return this.#report;
   }
 
-  async #repairLease(id: bigint): Promise<void> {
+  async #repairLeases(ids: readonly bigint[]): Promise<void> {
     const { leases } = this.#destination;
-    const { state, recovery } = this.#options;
-    const ttl = state.getLease(id)?.ttl;
-    if (ttl === undefined) return;
-    const existing = await this.#fetchTtl(id);
-    if (existing !== undefined && leases.isLongEnough(existing, ttl)) this.#report.right += 1;
-    else if (!this.#leaseScope.needs(id, state)) this.#report.kept += 1;
-    else if (existing === undefined) {
-      await recovery.recover([id]);
-      this.#report.leasesGranted += 1;
-    } else await this.#recreateLease(id, ttl);
-  }
-
-  /**
-   * etcd cannot change a lease's TTL, so it is revoked and granted again. Its keys are unbound
-   * first, or the revoke would delete them.
-   */
-  async #recreateLease(id: bigint, ttl: number): Promise<void> {
-    const { leases, filter, limits } = this.#destination;
-    const { commits, state } = this.#options;
-    const keys = await this.#ownedKeysOf(id);
-    if (keys === undefined) {
-      this.#report.kept += 1;
-      return;
-    }
-    await commits.whileIncomplete(async () => {
-      await this.#unbind(keys, id);
-      await commits.retry('recreate a lease', async () => {
-        await leases.revoke(new Set([id]));
-        await leases.grant(new Map([[id, ttl]]));
-      });
-      for (const ops of leasedKeys([id], state, filter, limits)) await this.#commit(ops);
+    const { commits, state, recovery } = this.#options;
+    const missing: bigint[] = [];
+    const short: bigint[] = [];
+    await inParallel(ids, READS_IN_FLIGHT, async id => {
+      const ttl = state.getLease(id)?.ttl;
+      if (ttl === undefined) return;
+      const existing = await this.#fetchTtl(id);
+      if (existing !== undefined && leases.isLongEnough(existing, ttl)) this.#report.right += 1;
+      else if (!this.#leaseScope.needs(id, state)) this.#report.kept += 1;
+      else (existing === undefined ? missing : short).push(id);
     });
-    this.#report.leasesRenewed += 1;
+    if (missing.length > 0) await recovery.recover(missing);
+    this.#report.leasesGranted += missing.length;
+    const owned = await this.#findOwned(short);
+    if (owned.size === 0) return;
+    await commits.whileIncomplete(async () => {
+      await this.#unbind(owned);
+      await recreateLeases([...owned.keys()], this.#destination, this.#options);
+    });
+    this.#report.leasesRenewed += owned.size;
   }
 
-  async #revokeUnwanted(id: bigint): Promise<void> {
+  async #revokeUnwanted(ids: readonly bigint[]): Promise<void> {
     const { leases } = this.#destination;
     const { state, commits } = this.#options;
-    if (state.getLease(id) !== undefined) return;
-    if ((await this.#fetchTtl(id)) === undefined) {
-      this.#report.right += 1;
-      return;
-    }
-    const keys = this.#ownership.leases ? await this.#ownedKeysOf(id) : undefined;
-    if (keys === undefined) {
-      this.#report.kept += 1;
-      return;
-    }
-    await this.#unbind(keys, id);
-    await commits.retry('revoke leases', () => leases.revoke(new Set([id])));
-    this.#report.leasesRevoked += 1;
+    const unwanted: bigint[] = [];
+    await inParallel(ids, READS_IN_FLIGHT, async id => {
+      if (state.getLease(id) !== undefined) return;
+      if ((await this.#fetchTtl(id)) === undefined) this.#report.right += 1;
+      else if (this.#ownership.leases) unwanted.push(id);
+      else this.#report.kept += 1;
+    });
+    const owned = await this.#findOwned(unwanted);
+    await this.#unbind(owned);
+    const revokes = new Set(owned.keys());
+    await commits.retry('revoke leases', () => leases.revoke(revokes));
+    this.#report.leasesRevoked += owned.size;
   }
 
   /**
-   * Returns the keys of a lease that is about to be revoked. Returns undefined if some belong to
-   * another writer or they cannot be listed, in which case the lease must stay.
+   * Returns the leases that may be revoked, with their keys. A lease must stay if some of its keys
+   * belong to another writer, or if they cannot be listed.
    */
-  async #ownedKeysOf(id: bigint): Promise<readonly ByteString[] | undefined> {
+  async #findOwned(ids: readonly bigint[]): Promise<KeysByLease> {
     const { client, logger } = this.#destination;
     const { commits, state } = this.#options;
-    const keys = await commits.retry('list the keys of a lease', () => leaseKeys(client, id));
-    if (keys === undefined) {
-      logger.warn({ lease: id.toString(16) }, 'kept a lease whose keys cannot be listed');
-      return undefined;
-    }
-    return this.#leaseScope.ownsKeys(keys, state) ? keys : undefined;
+    const owned: KeysByLease = new Map();
+    await inParallel(ids, READS_IN_FLIGHT, async id => {
+      const keys = await commits.retry('list the keys of a lease', () => leaseKeys(client, id));
+      if (keys === undefined)
+        logger.warn({ lease: id.toString(16) }, 'kept a lease whose keys cannot be listed');
+      else if (this.#leaseScope.ownsKeys(keys, state)) owned.set(id, keys);
+    });
+    this.#report.kept += ids.length - owned.size;
+    return owned;
   }
 
   /**
-   * Detaches keys from a lease by rewriting them from the state. Reads values one at a time,
-   * because those of all the lease's keys may not fit in memory.
+   * Detaches keys from their leases by rewriting them from the state. Reads values one at a time,
+   * because all of them together may not fit in memory.
    */
-  async #unbind(keys: readonly ByteString[], id: bigint): Promise<void> {
-    for (const key of keys) {
+  async #unbind(leases: KeysByLease): Promise<void> {
+    for (const key of [...leases.values()].flat()) {
       const op = this.#opOf(key);
-      await this.#add(key, op.kind === 'put' && op.lease === id ? { ...op, lease: 0n } : op);
+      await this.#add(key, op.kind === 'put' && leases.has(op.lease) ? { ...op, lease: 0n } : op);
     }
     await this.#flush();
   }

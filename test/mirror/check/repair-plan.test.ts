@@ -42,16 +42,14 @@ test('limits chunks by count and bytes, and gives a long key its own chunk', () 
   expect([...chunksOf([], limits(2))]).toEqual([]);
 });
 
-test('puts few leases in a chunk, because they are slow, and fills it up with keys', () => {
-  const leases = ['1', '2', '3', '4', '5'].map(id => found('lease-ttl', id));
+test('limits the leases in a chunk, and fills it up with keys', () => {
+  const leases = Array.from({ length: 20 }, (_, id) => found('lease-ttl', String(id)));
   const keys = ['a', 'b', 'c'].map(key => found('binding', key));
-  const plan = planRepair([...leases, ...keys, found('lease-extra', '6')]);
-  const parts = [...chunksOf(plan, limits(4))].map(part => [part.leases, part.keys]);
+  const plan = planRepair([...leases, ...keys]);
+  const parts = [...chunksOf(plan, limits(200))].map(part => [part.leases.length, part.keys]);
   expect(parts).toEqual([
-    [['1', '2'], []],
-    [['3', '4'], []],
-    [['5'], ['a', 'b', 'c']],
-    [['6'], []],
+    [16, []],
+    [4, ['a', 'b', 'c']],
   ]);
 });
 

@@ -242,13 +242,6 @@ export class LeaseKeeper {
     return this.#wantedTtl(a) === this.#wantedTtl(b);
   }
 
-  /**
-   * Returns true if the destination has the lease with exactly the TTL that `sourceTtl` maps to.
-   */
-  async hasWantedTtl(id: bigint, sourceTtl: number): Promise<boolean> {
-    return (await this.#fetchTtl(id)) === this.#wantedTtl(sourceTtl);
-  }
-
   /** Like `isLongEnough`, for the TTL that the destination reports. */
   async hasLongEnoughTtl(id: bigint, sourceTtl: number): Promise<boolean> {
     return this.isLongEnough(await this.#fetchTtl(id), sourceTtl);

@@ -2,14 +2,17 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
 import type { Position } from '../../../base/model/position.ts';
+import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import type { Checkpoint, SeedingMark } from '../../../checkpoint/types.ts';
+import { addRaftEntries } from '../../../clusters/clients/tokens.ts';
 import { visibleLeaseIds } from '../../../etcd/client/leases.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import { type ConfirmedState, leasedKeys, leaseIdsOf } from '../leases/lease-recovery.ts';
 import { LeaseScope } from '../leases/lease-scope.ts';
+import { leaseGroups, recreateLeases } from '../leases/recreate.ts';
 import { isSessionLease, type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
 import { type DifferenceChunk, difference } from '../planner/difference.ts';
@@ -17,6 +20,7 @@ import { fitsRequest, type KeyOp, OpBuffer, splitOps } from '../planner/key-op.t
 import { renamedAuth } from '../planner/renamed-auth.ts';
 import { statePages } from '../state-pages.ts';
 import { ChangedKeys, type Comparison } from './changed-keys.ts';
+import { LogPadding } from './log-padding.ts';
 import { PipelinedBatches } from './pipelined-batches.ts';
 import { revisionsAfterState } from './recent-writes.ts';
 import { RowFill, type Rows } from './row-fill.ts';
@@ -130,6 +134,7 @@ export class Seeding {
   #isFilled = false;
   #chunks = 0;
   readonly #batches: PipelinedBatches;
+  readonly #padding: LogPadding;
 
   constructor(parts: DestinationParts, options: SeedingOptions, target: SeedingTarget) {
     this.#destination = parts;
@@ -137,6 +142,7 @@ export class Seeding {
     this.#target = target;
     this.#buffer = new OpBuffer(parts.limits);
     this.#batches = new PipelinedBatches(options.commits, options.signal);
+    this.#padding = new LogPadding(count => addRaftEntries(parts.client, count), parts.logger);
     this.#mark = { ...target.position, reached: NO_KEY, base: 'state' };
   }
 
@@ -168,8 +174,10 @@ export class Seeding {
     }
     await this.#grantLeases(existingLeases);
     leases.start();
+    await this.#findShortLeases();
     this.#isFilled = await this.#fill();
     if (!this.#isFilled) await this.#writeKeys();
+    await this.#padding.drain();
     await this.#recreateChangedLeases();
     await this.#writeAuth();
     await this.#revokeLeases(existingLeases);
@@ -220,14 +228,16 @@ export class Seeding {
     };
     const { state } = this.#target;
     const scope = this.#leaseScope;
-    for (const [id, { ttl }] of [...state.leases()]) {
+    const wanted = [...state.leases()];
+    using task = startTask('granting leases', 'leases', wanted.length);
+    for (const [id, { ttl }] of wanted) {
       const isNeeded = scope.needs(id, state);
       if (existingLeases.has(id)) this.#adoptLease(id, ttl, isNeeded);
       else if (isNeeded || this.#isNewLease(id)) missing.set(id, ttl);
       if (missing.size >= GRANTS_AT_ONCE) await grant();
+      task.advance();
     }
     await grant();
-    await this.#findShortLeases();
   }
 
   /**
@@ -236,10 +246,12 @@ export class Seeding {
    */
   async #findShortLeases(): Promise<void> {
     const { leases } = this.#destination;
+    using task = startTask("reading the leases' TTLs", 'leases', this.#unknownLeases.length);
     await inParallel(this.#unknownLeases.splice(0), LOOKUPS_IN_FLIGHT, async ([id, ttl]) => {
       const isRight = () => leases.hasLongEnoughTtl(id, ttl);
       if (!(await this.#options.commits.retry('look up a lease', isRight)))
         this.#changedLeases.add(id);
+      task.advance();
     });
   }
 
@@ -379,7 +391,7 @@ export class Seeding {
     const { signal } = this.#options;
     const { onProgress } = this.#target;
     const { existing, wanted: pages } = await this.#comparison();
-    const wanted = this.#unbindChangedLeases(pages);
+    const wanted = pages;
     const mayDelete = this.#mayDelete.bind(this);
     for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
       for (const [key, op] of chunk.ops) {
@@ -468,6 +480,7 @@ export class Seeding {
     if (fitsRequest(ops.size, bytes, this.#destination.limits)) {
       await this.#batches.send({ checkpoint, ops });
     } else await this.#commitInParts(checkpoint, ops);
+    await this.#padding.onBatch(bytes);
   }
 
   /** Only the last part advances the mark. */
@@ -485,38 +498,22 @@ export class Seeding {
     }
   }
 
-  /**
-   * Unbinds the keys of leases whose TTL has changed. Those leases will be recreated, which would
-   * delete their keys.
-   */
-  async *#unbindChangedLeases(pages: AsyncIterable<KeyPage>): AsyncGenerator<KeyPage> {
-    for await (const page of pages) {
-      yield this.#changedLeases.size === 0
-        ? page
-        : page.map(([key, existing]) =>
-            this.#changedLeases.has(existing.lease)
-              ? [key, { ...existing, lease: 0n }]
-              : [key, existing],
-          );
-    }
-  }
-
   async #recreateChangedLeases(): Promise<void> {
-    const { leases, filter, limits } = this.#destination;
+    if (this.#changedLeases.size === 0) return;
+    const { filter, limits } = this.#destination;
     const { commits } = this.#options;
-    const { state } = this.#target;
-    for (const id of this.#changedLeases) {
-      const ttl = state.getLease(id)?.ttl ?? 0;
-      await commits.retry('recreate a lease', async () => {
-        // An interrupted run or an unanswered attempt may have recreated it already, and keys may
-        // be bound to it again.
-        if (!(await leases.hasWantedTtl(id, ttl))) await leases.revoke(new Set([id]));
-        await leases.grant(new Map([[id, ttl]]));
-      });
-      for (const ops of leasedKeys([id], state, filter, limits)) {
-        await commits.commit(this.#checkpoint(this.#mark), ops);
-        this.#puts += ops.size;
+    const { position, state } = this.#target;
+    using task = startTask('recreating leases', 'leases', this.#changedLeases.size);
+    // A restart must compare all keys, to find those that were left unbound.
+    const mark: SeedingMark = { ...position, reached: NO_KEY, base: 'destination' };
+    const checkpoint = this.#checkpoint(this.#mark.undo ? { ...mark, undo: true } : mark);
+    for (const ids of leaseGroups([...this.#changedLeases])) {
+      for (const ops of leasedKeys(ids, state, filter, limits)) {
+        const unbound = new Map([...ops].map(([key, op]) => [key, { ...op, lease: 0n }]));
+        await commits.commit(checkpoint, unbound);
       }
+      this.#puts += await recreateLeases(ids, this.#destination, { commits, state });
+      task.advance(ids.length);
     }
   }
 

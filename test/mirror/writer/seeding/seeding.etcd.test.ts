@@ -12,11 +12,15 @@ import type { AuthState, Change } from '../../../../src/base/model/changes.ts';
 import { encodeCheckpoint } from '../../../../src/checkpoint/checkpoint.ts';
 import { keyFilterOf } from '../../../../src/config/key-filter.ts';
 import { loadConfig } from '../../../../src/config/load.ts';
+import { toLong } from '../../../../src/etcd/client/int64.ts';
+import { leaseDetails, leaseTimes } from '../../../../src/etcd/client/leases.ts';
+import { keysUnder } from '../../../../src/etcd/client/prefix.ts';
 import { toPermissions } from '../../../../src/etcd/client/read-auth.ts';
 import { UnsavedWrites } from '../../../../src/mirror/writer/seeding/unsaved-writes.ts';
 import { fullComparisonMark } from '../../../../src/mirror/writer/validate-checkpoint.ts';
 import { MemoryState } from '../../../apply/memory-state.ts';
 import { EtcdCluster } from '../../../kit/cluster.ts';
+import { longTest } from '../../../kit/long.ts';
 import { release } from '../../../replication/bad-input-helpers.ts';
 import { CHECKPOINT_KEY, CLUSTER_ID, grant, Rig, type RigOptions, revoke } from '../rig.ts';
 
@@ -438,6 +442,50 @@ test('revokes a lease granted for an unacknowledged batch, even when comparing w
     false,
     true,
   ]);
+});
+
+longTest.for(['seeding', 'repair'])('a %s recreates short leases in batches', async way => {
+  await using rig = await openRig('w', { leaseTtlFloor: 600 });
+  const ids = Array.from({ length: 30 }, (_, i) => BigInt(i + 1));
+  rig.preload(ids.flatMap(id => [grant(id, 60), rig.put(`k${id}`, 'v', id)]));
+  await rig.seed();
+  const { client, leases, writer } = rig;
+  await leases.revoke(new Set(ids));
+  for (const id of ids) {
+    await client.leaseGrant(id, 60);
+    const put = { key: Buffer.from(`k${id}`), value: Buffer.from('v'), lease: toLong(id) };
+    await client.txnOf({ success: [{ request_put: put }] });
+  }
+  const read = async () =>
+    (await client.range(keysUnder(utf8ToByteString('k')))).kvs.map(kv => [
+      kv.create_revision,
+      kv.lease,
+    ]);
+  const [keys, { batches }] = [await read(), writer.stats];
+  if (way === 'seeding') await rig.seed();
+  else await writer.repair({ keys: [], leases: ids, users: [], roles: [] });
+  expect(writer.stats.batches - batches).toBeLessThan(10);
+  expect(await read()).toEqual(keys);
+  for (const id of ids) expect((await leaseTimes(client, id)).granted).toBe(600);
+  await leases.revoke(new Set(ids));
+});
+
+longTest('binds the keys of a recreated lease after a crash just after its grant', async () => {
+  const open = async (name: string): Promise<Rig> => {
+    const rig = await openRig(name, { maxTxnOps: 2 });
+    rig.preload([grant(LEASE, 600), rig.put('k', 'v', LEASE), rig.put('later', 'v')]);
+    return rig;
+  };
+  {
+    await using dying = await open('first');
+    const granting = dying.client.leaseGrant.bind(dying.client);
+    await granting(LEASE, 60);
+    dying.client.leaseGrant = (id, ttl) => granting(id, ttl).finally(() => dying.writer.stop());
+    await expect(dying.seed()).rejects.toThrow();
+  }
+  await using next = await open('second');
+  await next.seed();
+  expect(await leaseDetails(next.client, LEASE)).toMatchObject({ granted: 600, keys: ['k'] });
 });
 
 test('keeps a recreated lease alive even if the grant response is lost', async () => {
