@@ -60,7 +60,9 @@ function project(name: ReturnType<typeof projectOf>) {
   const include = FILES.filter(file => file.project === name)
     .filter(({ tier }) => TIER === undefined || IS_NIGHTLY || tier === TIER)
     .map(({ path }) => path);
-  return { name, include, tags: TAGS, env: NO_LOCAL_SERVICES };
+  // CI runs Vitest four times, on the same modules.
+  const experimental = { fsModuleCache: true };
+  return { name, include, tags: TAGS, env: NO_LOCAL_SERVICES, experimental };
 }
 
 /** By default, `expect.poll` gives up after a second. */
