@@ -211,7 +211,7 @@ export class WatchReset {
     const text = `${client.endpoint} stopped sending its snapshot`;
     const stall = { timeoutMs: STALLED_MS, error: new SyncerError('STANDBY_UNREACHABLE', text) };
     // Clients are waiting for the promotion, so the rate limit does not apply.
-    const policy = { ...transferPolicyOf(this.#context), limiter: undefined };
+    const policy = transferPolicyOf(this.#context, () => true);
     const saved = await saveSnapshot({ client, sizes, dir, reserveBytes, policy, stall, signal });
     try {
       await using snapshot = await SnapshotFile.open(saved);
