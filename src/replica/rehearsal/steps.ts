@@ -353,7 +353,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   }
 
   async #copy(from: FencedMember, signal: AbortSignal): Promise<void> {
-    const { promotion, folder } = this.#options;
+    const { promotion, folder, isConfirmed } = this.#options;
     const options = {
       config: this.#context.config,
       from: { ...from, name: from.member.name },
@@ -364,7 +364,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     };
     const outcome =
       this.undoes === 'rehearsal'
-        ? await saveRehearsal(options, () => this.#isFailover)
+        ? await saveRehearsal({ ...options, isUnproven: isConfirmed }, () => this.#isFailover)
         : await saveChanges(options);
     this.#saved = 'unsaved' in outcome ? undefined : outcome;
     this.#unsaved = 'unsaved' in outcome ? (this.#loginFailure ?? outcome.unsaved) : undefined;

@@ -1,7 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { readFileSync, rmSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
@@ -140,6 +140,30 @@ longTest(
     await until(async () => (await read()) === 'only-source\ny\n', 'the member to catch up');
   },
 );
+
+longTest('without an open watch, a failover moves the database once', async () => {
+  await using pair = await replicating();
+  {
+    using _ = await watchStandby(pair);
+    await rehearse(pair);
+  }
+  const rehearsed = await revisionAt(pair);
+  await kill(pair.source);
+  const countHashes = async () => {
+    const metrics = await (await fetch(`${pair.members[0]?.clientUrl}/metrics`)).text();
+    return metrics.match(/^etcd_mvcc_hash_rev_duration_seconds_count .*/gm) ?? expect.fail();
+  };
+  const [hashes, logged] = [await countHashes(), pair.syncer.output.length];
+
+  await succeed(pair, 'promote', '--accept-loss');
+  await expectSourceData(pair);
+  const log = pair.syncer.output.slice(logged);
+  expect(log.match(/sending snapshot to standby member/g)).toHaveLength(1);
+  expect(await countHashes()).toEqual(hashes);
+  const folder = /"folder":"(.*?)"/.exec(log)?.[1] ?? '';
+  expect(readdirSync(folder).sort()).toEqual(['changes.jsonl', 'summary.json']);
+  await expect(pair.ctl(['get', 'shared', `--rev=${rehearsed + 1}`])).rejects.toThrow('compacted');
+});
 
 longTest.for(['adopting', 'saving', 'seeding'])(
   'a failover follows an undo that lost the source and its process while %s',
