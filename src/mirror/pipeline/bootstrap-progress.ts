@@ -22,9 +22,9 @@ export class BootstrapProgress {
     this.#current = { step, index, writes: 0, task };
   }
 
-  report(done: number, writes: number): void {
+  report(done: number, writes: number, total?: number): void {
     if (this.#current === undefined) return;
-    this.#current.task.report(done);
+    this.#current.task.report(done, total);
     this.#current.writes = writes;
   }
 

@@ -225,7 +225,7 @@ export class SnapshotInstall {
       ...target,
       former: await former?.read(logger),
       deleted: this.#skipped.keys,
-      onProgress: (compared, writes) => this.#progress.report(compared, writes),
+      onProgress: (compared, writes, total) => this.#progress.report(compared, writes, total),
     });
     this.#skipped = new SkippedDeletes();
     await former?.drop();

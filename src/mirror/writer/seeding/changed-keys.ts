@@ -1,6 +1,7 @@
 import { errorText } from '../../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
 import type { StateReader } from '../../../base/model/changes.ts';
+import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { readHeader } from '../../../etcd/client/header.ts';
 import { toBigInt } from '../../../etcd/client/int64.ts';
@@ -19,7 +20,12 @@ const MIN_READS = 256;
 const MAX_LISTED_BYTES = 16 * 1024 * 1024;
 
 /** The inputs of `difference`. */
-export type Comparison = Record<'existing' | 'wanted', AsyncIterable<KeyPage>>;
+export interface Comparison {
+  readonly existing: AsyncIterable<KeyPage>;
+  readonly wanted: AsyncIterable<KeyPage>;
+  /** The number of wanted keys, unless all are compared. */
+  readonly total?: number;
+}
 
 interface ChangedKeysOptions
   extends Pick<DestinationParts, 'client' | 'filter' | 'checkpointKey' | 'logger'> {
@@ -54,6 +60,7 @@ export class ChangedKeys {
     }
     const liveLease = liveLeases(state);
     return {
+      total: keys.filter(key => state.getKeyHead(filter.unmap(key))).length,
       existing: pagesOf(keys, key => this.#read(key)),
       wanted: pagesOf(keys, async key => {
         const record = state.getKey(filter.unmap(key));
@@ -77,8 +84,10 @@ export class ChangedKeys {
     let bytes = 0;
     try {
       const { revision: upTo } = await readHeader(client, checkpointKey);
+      using task = startTask('finding the changed keys', 'revisions', upTo - since);
       const isComplete = await readHistory(client, { after: since, upTo, signal }, changes => {
-        for (const { key } of changes) {
+        for (const { key, revision } of changes) {
+          task.report(revision - since);
           if (key <= after || keys.has(key) || !filter.isTarget(key)) continue;
           keys.add(key);
           bytes += key.length;

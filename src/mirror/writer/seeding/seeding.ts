@@ -78,9 +78,9 @@ export interface SeedingTarget {
   readonly releaseMapped?: () => Promise<void>;
   /**
    * Called with the number of rows sent or keys compared, and the number of writes that they
-   * caused.
+   * caused. `total` is given if only some keys are compared.
    */
-  readonly onProgress: (done: number, writes: number) => void;
+  readonly onProgress: (done: number, writes: number, total?: number) => void;
   /** Called if sending the rows was not enough, and all keys are compared afterwards. */
   readonly onComparing?: () => void;
 }
@@ -390,7 +390,7 @@ export class Seeding {
     const { filter } = this.#destination;
     const { signal } = this.#options;
     const { onProgress } = this.#target;
-    const { existing, wanted: pages } = await this.#comparison();
+    const { existing, wanted: pages, total } = await this.#comparison();
     const wanted = pages;
     const mayDelete = this.#mayDelete.bind(this);
     for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
@@ -400,7 +400,7 @@ export class Seeding {
         if (this.#buffer.isFull) await this.#flush(key);
       }
       this.#chunkDone(chunk);
-      onProgress(this.#compared, this.#puts + this.#deletes);
+      onProgress(this.#compared, this.#puts + this.#deletes, total);
       await this.#releaseMapped();
       signal.throwIfAborted();
     }
