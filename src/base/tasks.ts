@@ -2,8 +2,7 @@ import { formatBytes, formatCount, formatSeconds } from './util/units.ts';
 
 /*
  * The long work that this process is doing now. A component starts a task and counts what it has
- * done. The status, the log and a command's progress bar all read the one list, and no decision
- * depends on it.
+ * done. The status, the log and a command's progress bar all read the one list.
  */
 
 /** Quicker work is not listed. */

@@ -57,7 +57,7 @@ export class BaseMaker {
   readonly #options: BaseMakerOptions;
   readonly #onFailed: (error: unknown) => void;
   #running: { readonly abort: AbortController; readonly done: Promise<void> } | undefined;
-  /** When the child process last reported; undefined while there is none. */
+  /** When the child process last reported progress; undefined while there is none. */
   #reportedAtMs: number | undefined;
   /** A base that cannot be rolled forward. */
   #deadEnd: { readonly path: string | undefined; readonly reason: string } | undefined;
@@ -71,7 +71,7 @@ export class BaseMaker {
     return this.#running !== undefined;
   }
 
-  /** Like `isBusy`, but false while the child process is silent. A stalled download fails by itself. */
+  /** Like `isBusy`, but false while the child process is silent or stalled. A stalled download fails by itself. */
   get isWorking(): boolean {
     const nowMs = performance.now();
     return this.isBusy && nowMs - (this.#reportedAtMs ?? nowMs) < SILENCE_MS;
@@ -191,8 +191,11 @@ export class BaseMaker {
       tasks.map(task => ({ ...task, step: `${task.step} for the history`, background: true })),
     );
     child.on('message', (message: BaseMessage) => {
-      if ('tasks' in message) [tasks, this.#reportedAtMs] = [message.tasks, performance.now()];
+      if ('tasks' in message) tasks = message.tasks;
       else failure = message;
+      // The timer that sends these keeps running while a disk hangs.
+      const isStalled = tasks.length > 0 && tasks.every(({ stalled }) => stalled);
+      if (!isStalled) this.#reportedAtMs = performance.now();
     });
     signal.addEventListener('abort', () => child.kill('SIGKILL'));
     const [exitCode, exitSignal] = await once(child, 'close');
