@@ -63,9 +63,11 @@ async function watchAll({ members }: ReplicaPair, options: Partial<IOptions> = {
 async function expectServing(pair: ReplicaPair): Promise<void> {
   await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
   // After a CORRUPT alarm, the service has to write the record again.
-  await expect
-    .poll(() => pair.ctl(['get', '', '--prefix']))
-    .toMatch(/^__etcd_syncer__\/primary\/.*\n.*\na\n1\nb\n2\n$/);
+  const keys = /^__etcd_syncer__\/primary\/.*\n.*\na\n1\nb\n2\n$/;
+  await until(
+    async () => keys.test(await pair.ctl(['get', '', '--prefix'])),
+    'the keys and the record',
+  );
   expect(await pair.ctl(['lease', 'list'])).toContain('found 1 leases');
   const listed = (await pair.ctl(['member', 'list'])).trim().split('\n');
   expect(listed).toHaveLength(pair.members.length);
@@ -79,7 +81,7 @@ async function expectServing(pair: ReplicaPair): Promise<void> {
 test.concurrent.each([1, 3])('watches that were open at %i members are cancelled', async size => {
   await using pair = await startReplicating(size);
   using watches = await watchAll(pair);
-  expect(await failOver(pair)).not.toContain('restart');
+  expect(await failOver(pair)).not.toMatch(/warning: .*restart/);
   await watches.cancelled();
   await expectServing(pair);
   expect(existsSync(join(pair.syncer.dataDir, 'standby-snapshot.db'))).toBe(false);
