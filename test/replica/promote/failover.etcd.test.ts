@@ -69,8 +69,10 @@ async function expectServing(pair: ReplicaPair): Promise<void> {
     'the keys and the record',
   );
   expect(await pair.ctl(['lease', 'list'])).toContain('found 1 leases');
-  const listed = (await pair.ctl(['member', 'list'])).trim().split('\n');
-  expect(listed).toHaveLength(pair.members.length);
+  // The new leader accepts writes before it has removed the last virtual member.
+  const list = async () => (await pair.ctl(['member', 'list'])).trim().split('\n');
+  await until(async () => (await list()).length === pair.members.length, 'the removals');
+  const listed = await list();
   for (const { clientUrl } of pair.members) expect(listed.join()).toContain(clientUrl);
   await until(async () => {
     const hashes = await Promise.all(pair.members.map(({ clientUrl }) => pair.hashOf(clientUrl)));
