@@ -11,6 +11,10 @@ import { PromotableStandby } from '../../../src/replica/promote/promotable-stand
 import { readPromotionFacts } from '../../../src/replica/records/promotion-facts.ts';
 
 vi.mock('../../../src/replica/adoption/adopter.ts');
+vi.mock('../../../src/replica/promote/standby-revision.ts', () => ({
+  readStandbyRevision: async () => 20,
+  findApplied: async () => undefined,
+}));
 
 const { signal } = new AbortController();
 
@@ -29,7 +33,6 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
     link: { node: { commit }, leaderCommit: { rate: 0, msSinceCaughtUp: 0 }, members: [] },
     clientPorts: { members: [] },
     cluster: { virtual: [{ id: 1n, peerUrls: ['http://127.0.0.1:2391'] }] },
-    hashes: { highestRevision: async () => 20 },
     node: {
       leader: { isLeading, skip: { owed: 1_000, jump: 0 } },
       committed: nothing,
