@@ -349,13 +349,14 @@ export class SnapshotSupply {
   /**
    * Returns true if the snapshot that the source's leader sent to the learner can seed the standby.
    * It may be older than the source's commit index, which is safe only if the members have never
-   * served any data.
+   * served this source's data: they are empty, or still have the data that was saved from them.
    */
   async #canUseExistingSnapshot(): Promise<boolean> {
-    const { seeder, log, highestRevision } = this.#options;
+    const { seeder, log, highestRevision, savedRevision } = this.#options;
     if (seeder.newest === undefined || seeder.newest < log.base.index) return false;
-    const areAllConnected = this.#leader.members.every(({ state }) => state !== 'away');
-    return areAllConnected && (await highestRevision()) <= EMPTY_REVISION;
+    if (this.#leader.members.some(({ state }) => state === 'away')) return false;
+    const revision = await highestRevision();
+    return revision <= EMPTY_REVISION || revision === (await savedRevision?.read());
   }
 
   /**
