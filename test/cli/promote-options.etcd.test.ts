@@ -83,7 +83,7 @@ test('every way to a running service uses the stored options, and none skips the
   const remote = [...FAIL_OVER, `--http-url=${url}`, `--http-token-file=${dir}/token`];
   expect(await exec(remote, 3)).toContain('the service has a fence command');
   const turnedOff = ['--dry-run', '--fence-command=none', '--bump-revision=false'];
-  expect(await exec([...remote, ...turnedOff])).not.toMatch(/^ {2}options/m);
+  expect(await exec([...remote, ...turnedOff])).toMatch(/^ {2}options +--leases-in-background$/m);
 
   appendFileSync(file, 'lease-grace: 3m\n');
   expect(await exec(FAIL_OVER)).toContain(

@@ -114,5 +114,5 @@ export function backgroundFlags(options: PromotionOptions): string[] {
 /** Lists what the options change about a failover, as flags. */
 export function describeOptions(options: PromotionOptions = {}): string {
   const fence = [options.fence_command].filter(isFence).map(fenceFlag);
-  return [...optionFlags(failoverWith(options)), ...backgroundFlags(options), ...fence].join(' ');
+  return [...optionFlags(failoverWith(options)), ...fence, ...backgroundFlags(options)].join(' ');
 }
