@@ -36,7 +36,7 @@ export interface Problem {
   readonly text: string;
   /** True if it stops a planned operation. Nothing stops a failover. */
   readonly isBlocker: boolean;
-  /** Set if it affects only clients that go on using the source. */
+  /** Set if it affects only clients that keep using the source. */
   readonly endsWithPromotion?: true;
 }
 
