@@ -48,7 +48,7 @@ export const STEPS: Readonly<Record<string, Step>> = {
   restore,
   rehearsal: rehearse,
   'promote --undo': endRehearsal,
-  'second rehearsal': rehearse,
+  'second rehearsal': rehearseAgain,
   'failover in rehearsal': failOver,
   failback: failBack,
   switchover: switchOver,
@@ -104,7 +104,11 @@ async function endRehearsal(life: Life, timed: Timed): Promise<void> {
     await untilReplicated(life);
   });
   deepStrictEqual(await read(life.standby, TEST_KEYS), await read(life.primary, TEST_KEYS));
+}
+
+async function rehearseAgain(life: Life, timed: Timed): Promise<void> {
   await life.service.run('promote', '--confirm-cleanup', '--yes');
+  await rehearse(life, timed);
 }
 
 /** No write is in flight when the primary is lost, so the standby must end up with exactly its data. */
