@@ -1,4 +1,4 @@
-import { renameSync } from 'node:fs';
+import { readFileSync, renameSync, rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
@@ -11,7 +11,7 @@ import type { Timeline } from '../../src/history/replay/timeline.ts';
 import { Workspace } from '../../src/history/replay/workspace.ts';
 import { type Base, pathOf } from '../../src/history/store/layout.ts';
 import { Dice } from '../oracle/dice.ts';
-import { del, put, Recording, request } from './recording.ts';
+import { compact, del, put, Recording, request } from './recording.ts';
 
 const KEYS = 400;
 const LEASES = 40;
@@ -81,13 +81,20 @@ test.each([1, 2, 3])('a replay of some keys equals that of all keys, seed %i', a
   ];
   const late = Array.from({ length: 50 }, () => randomRequest(dice));
   late.push(delRange('010', '030'), delRange('010', '011'), delRange('012', '013'));
-  late.push(delRange('390', '\0'), delRange('392', '393'));
+  late.push(delRange('390', '\0'), delRange('392', '393'), compact(710));
   await using recording = new Recording();
   const input = await record(recording, early, late);
   const all = await replayed(recording, input);
   const some = await replayed(recording, input, { selection: {} });
   expect(some.results).toEqual(all.results);
   expect(some.keys.length).toBeLessThan(all.keys.length);
+
+  const target = { kind: 'index', at: early.length + late.length } as const;
+  const fromBase = await recording.restore(target);
+  rmSync(pathOf.base((await recording.folder()).dir, input.base));
+  const fromStart = await recording.restore(target);
+  expect(readFileSync(fromBase.out).equals(readFileSync(fromStart.out))).toBe(true);
+  expect(fromBase.keys).toBe(all.keys.length);
 });
 
 test('a replay holds no key that is neither touched nor asked for', async () => {
@@ -95,6 +102,7 @@ test('a replay holds no key that is neither touched nor asked for', async () => 
   const input = await record(recording, FILL, [put('005'), del('007')]);
   const interest = { selection: { onlyDeletes: true }, keys: [keyOf(9)] };
   expect((await replayed(recording, input, interest)).keys).toEqual(['005', '009']);
+  expect((await replayed(recording, input, { lastIndex: KEYS + 1 })).keys).toEqual(['005']);
 
   const { out } = await recording.restore({ kind: 'index', at: KEYS + 2 });
   const timeline = await snapshotTimeline(out);

@@ -6,9 +6,9 @@ import {
   truncateSync,
   writeFileSync,
 } from 'node:fs';
+import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
-import { Workspace } from '../../src/history/replay/workspace.ts';
 import { compactedRows } from '../../src/history/restore/compaction.ts';
 import { pathOf, type TimelineFolder } from '../../src/history/store/layout.ts';
 import { encodeMark, TimeMarks } from '../../src/history/store/time-marks.ts';
@@ -118,20 +118,35 @@ test('a compaction in several passes keeps one row of each key', async () => {
   await recording.append(Array.from({ length: 90 }, (_, i) => put(`key-${i % 30}`)));
   await recording.close();
   await using file = await SnapshotFile.open((await recording.restore(LATEST)).out);
-  using workspace = await Workspace.create({
-    parent: recording.dataDir.path,
-    historyRoot: undefined,
-  });
-  let kept = 0;
+  const counts = { rows: 0, keys: 0 };
   for await (const batch of compactedRows({
     files: [file],
-    rows: 90,
-    keys: 2e6,
-    revision: 91,
-    workspace,
+    revision: 81,
+    lastRevision: 86,
+    onLiveKey: () => counts.keys++,
+    signal: new AbortController().signal,
+    keysPerPass: 7,
   }))
-    kept += batch.length;
-  expect(kept).toBe(30);
+    counts.rows += batch.length;
+  expect(counts).toEqual({ rows: 30 + 5, keys: 30 });
+});
+
+test('a compaction tells apart keys with the same hash', async () => {
+  const [a, b] = ['plumless', 'buckeroo'];
+  expect(crc32(a)).toBe(crc32(b));
+  await using recording = await new Recording().open();
+  await recording.append([put(a), put(b), put(b), compact(4)]);
+  await recording.close();
+  expect(await rowsOf(await recording.restore(LATEST))).toEqual([`2+${a}`, `4+${b}`]);
+});
+
+test('a tombstone that is the only row of its key goes with the next compaction', async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a'), del('a'), compact(3), put('b'), compact(4)]);
+  await recording.close();
+  await addBase(recording, 3);
+  expect((await recording.restore({ kind: 'index', at: 4 })).keys).toBe(1);
+  expect(await rowsOf(await recording.restore(LATEST))).toEqual(['4+b']);
 });
 
 test('an ambiguous entry is marked, also in results from a later base', async () => {

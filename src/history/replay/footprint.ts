@@ -22,8 +22,10 @@ const BYTES = { key: 24, lease: 64, range: 160 };
 /** What the caller of a replay reads from its state. */
 export interface Interest {
   /** The previous records of these writes. */
-  readonly selection: Selection;
+  readonly selection?: Selection;
   readonly keys?: Iterable<ByteString>;
+  /** The replay may end after this entry. */
+  readonly lastIndex?: number | undefined;
 }
 
 /**
@@ -45,16 +47,17 @@ export class Footprint {
   static async read(
     input: ReplayInput,
     base: Base,
-    { selection, keys = [] }: Interest,
+    { selection, keys = [], lastIndex = Number.POSITIVE_INFINITY }: Interest,
     signal: AbortSignal,
   ): Promise<Footprint | undefined> {
     const { snapshot } = input;
     if (snapshot === undefined) return undefined;
     const footprint = new Footprint();
     for (const key of keys) footprint.#addKey(key);
+    const maxLogBytes = MAX_LOG_RATIO * snapshot.meta.bytes;
     const fits =
-      (await footprint.#addRows(snapshot, base, selection, signal)) &&
-      (await footprint.#addLog(input, base, MAX_LOG_RATIO * snapshot.meta.bytes, signal));
+      (selection === undefined || (await footprint.#addRows(snapshot, base, selection, signal))) &&
+      (await footprint.#addLog(input, base, lastIndex, maxLogBytes, signal));
     if (!fits) return undefined;
     footprint.#sortRanges();
     return footprint;
@@ -95,15 +98,18 @@ export class Footprint {
   async #addLog(
     input: ReplayInput,
     base: Base,
+    lastIndex: number,
     maxLogBytes: number,
     signal: AbortSignal,
   ): Promise<boolean> {
-    using task = startTask('finding the keys to load', 'entries', input.lastIndex - base.index);
+    const total = Math.min(lastIndex, input.lastIndex) - base.index;
+    using task = startTask('finding the keys to load', 'entries', total);
     let logBytes = 0;
     try {
       for await (const entries of input.entries()) {
         signal.throwIfAborted();
         for (const entry of entries) {
+          if (entry.index > lastIndex) return true;
           const payload = payloadOf(entry);
           if (payload?.kind === 'v3') this.#addRequest(payload.request);
           logBytes += entry.data.length;

@@ -45,8 +45,6 @@ export class Replay implements AsyncDisposable {
   #uncertain: Uncertainty = { count: 0, entries: [] };
   /** Since the last commit. */
   #held = { changes: 0, bytes: 0 };
-  #baseRows = 0;
-  #peakKeys = 0;
 
   private constructor(input: ReplayInput, state: State, workspace: Workspace, dir: string) {
     this.input = input;
@@ -80,16 +78,6 @@ export class Replay implements AsyncDisposable {
   /** Covers the entries that `state` has applied, including those before a rolled base. */
   get uncertain(): Uncertainty {
     return this.#uncertain;
-  }
-
-  /** The number of rows in the base's `key` bucket, for a replay of all keys. */
-  get baseRows(): number {
-    return this.#baseRows;
-  }
-
-  /** About the largest number of keys that existed at once. */
-  get peakKeys(): number {
-    return this.#peakKeys;
   }
 
   /**
@@ -158,10 +146,9 @@ export class Replay implements AsyncDisposable {
     const { snapshot } = this.input;
     if (snapshot === undefined) return;
     const workspace = this.#workspace;
-    const isWhole = this.#footprint === undefined;
-    if (isWhole) await workspace.requireSpace(snapshot.meta.bytes);
+    if (this.#footprint === undefined) await workspace.requireSpace(snapshot.meta.bytes);
     // Reading the rows validates them too, and a checksum vouches for the rest of the file.
-    if (isWhole || !snapshot.meta.hasHash) this.#baseRows = (await snapshot.verify()).rows;
+    if (!snapshot.meta.hasHash) await snapshot.verify();
     const past = snapshotAt(snapshot, revision);
     const carried = await readCarried(snapshot);
     const position = { index, term: snapshot.meta.term };
@@ -179,7 +166,6 @@ export class Replay implements AsyncDisposable {
       throw error;
     }
     await this.state.switchTo(store, 0);
-    this.#peakKeys = this.state.keyCount;
     if (carried === undefined) return;
     this.state.advance(position, [{ kind: 'alarms', alarms: carried.alarms }]);
     this.#uncertain = carried.uncertain;
@@ -204,7 +190,6 @@ export class Replay implements AsyncDisposable {
     this.#held = { changes: 0, bytes: 0 };
     await this.state.confirmResolved();
     await this.#workspace.keepSpace();
-    this.#peakKeys = Math.max(this.#peakKeys, this.state.keyCount);
   }
 
   /** Takes the reading that replication took, so that the history agrees with the standby. */

@@ -1,27 +1,38 @@
-import { crc32 } from 'node:zlib';
 import { startTask } from '../../base/tasks.ts';
 import type { Element } from '../../etcd/bbolt/database-writer.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
 import { readRow } from '../../storage/snapshot/rows.ts';
 import { BucketName, isTombstone, mainRevision } from '../../storage/snapshot/schema.ts';
 import type { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
-import type { Workspace } from '../replay/workspace.ts';
+import { RepeatedKeys } from './repeated-keys.ts';
 
 /** Bounds memory. More keys are divided by their hash, and take several passes. */
 const KEYS_PER_PASS = 400_000;
 const BATCH_BYTES = 1024 * 1024;
 
+/** A row is current until a later row of its key is found. A tombstone never is. */
+const RowState = { Current: 0, Past: 1, Compacted: 2 } as const;
+
 export interface CompactionOptions {
   /** Their rows follow each other in this order. */
   readonly files: readonly SnapshotFile[];
-  readonly rows: number;
-  /** About the largest number of keys that existed at once. */
-  readonly keys: number;
   /** -1 for no compaction. */
   readonly revision: number;
   /** Later rows are left out. */
-  readonly lastRevision?: number;
-  readonly workspace: Workspace;
+  readonly lastRevision: number;
+  /** Called for each key that exists at `lastRevision`, with its lease or 0n. */
+  readonly onLiveKey: (lease: bigint) => void;
+  readonly signal: AbortSignal;
+  readonly keysPerPass?: number;
+}
+
+interface Row extends Element {
+  /** Counts from 0, through all files. */
+  readonly number: number;
+  readonly revision: number;
+  /** Empty in the row that --bump-revision adds, which etcd compacts like any key's. */
+  readonly key: string;
+  readonly lease: bigint;
 }
 
 /**
@@ -29,30 +40,70 @@ export interface CompactionOptions {
  * revision, and each key's last row up to it, unless that is a tombstone from before it.
  */
 export async function* compactedRows(options: CompactionOptions): AsyncGenerator<Element[]> {
-  const { files, rows, keys, revision, workspace } = options;
-  const { lastRevision = Number.POSITIVE_INFINITY } = options;
-  const isKept = new Uint8Array(rows);
-  const passes = Math.max(1, Math.ceil(keys / KEYS_PER_PASS));
-  for (let pass = 0; pass < passes; pass += 1) {
-    const isInPass = (key: string): boolean => passes === 1 || crc32(key) % passes === pass;
-    for (const row of await findLastRows(options, isInPass)) isKept[row] = 1;
+  const states = await findRowStates(options);
+  for await (const rows of readRows(options, 'writing the database')) {
+    for (const { number, key, lease } of rows)
+      if (states[number] === RowState.Current && key !== '') options.onLiveKey(lease);
+    yield rows.filter(({ number }) => states[number] !== RowState.Compacted);
   }
+}
 
-  using task = startTask('writing the database', 'rows', rows);
-  let batch: Element[] = [];
-  let bytes = 0;
+/** Most keys have a single row, so only the others are held in memory. */
+async function findRowStates(options: CompactionOptions): Promise<Uint8Array> {
+  const repeated = new RepeatedKeys();
+  let count = 0;
+  for await (const rows of readRows(options, 'finding the changed keys')) {
+    for (const { key } of rows) repeated.add(key);
+    count += rows.length;
+  }
+  const states = new Uint8Array(count);
+  for (const isTracked of repeated.partitions(options.keysPerPass ?? KEYS_PER_PASS))
+    await markOldRows(options, isTracked, states);
+  return states;
+}
+
+/** Marks all tombstones, and the superseded rows of the tracked keys. */
+async function markOldRows(
+  options: CompactionOptions,
+  isTracked: (key: string) => boolean,
+  states: Uint8Array,
+): Promise<void> {
+  const { revision } = options;
+  const last = new Map<string, number>();
+  for await (const rows of readRows(options, 'finding the current keys')) {
+    for (const { number, key, keySize, revision: written } of rows) {
+      const isDelete = isTombstone(keySize);
+      if (isDelete) states[number] ||= written < revision ? RowState.Compacted : RowState.Past;
+      if (!isTracked(key)) continue;
+      const previous = last.get(key);
+      if (previous !== undefined)
+        states[previous] = written <= revision ? RowState.Compacted : RowState.Past;
+      // The transaction at the compaction's revision may put the key again, which removes its tombstone.
+      if (isDelete && written !== revision) last.delete(key);
+      else last.set(key, number);
+    }
+  }
+}
+
+/** Yields the validated rows up to `lastRevision`, in batches. */
+async function* readRows(
+  { files, lastRevision, signal }: CompactionOptions,
+  step: string,
+): AsyncGenerator<readonly Row[]> {
+  const total = files.reduce((sum, { meta }) => sum + meta.bytes, 0);
+  using task = startTask(step, 'bytes', total);
+  let batch: Row[] = [];
+  let [number, bytes] = [0, 0];
   for (const file of files) {
     for await (const leaf of file.leaves(BucketName.Key)) {
-      for (let i = 0; i < leaf.count; i += 1) {
-        const [start, keySize, valueSize] = [leaf.keyStart(i), leaf.keySize(i), leaf.valueSize(i)];
-        bytes += keySize + valueSize;
-        const written = revisionOf(leaf, i);
-        if (isKept[task.done + i] === 1 || (written > revision && written <= lastRevision))
-          batch.push({ bytes: leaf.bytes, start, keySize, valueSize });
+      for (let i = 0; i < leaf.count; i += 1, number += 1) {
+        const row = rowAt(file, leaf, i, number);
+        if (row.revision <= lastRevision) batch.push(row);
       }
-      task.advance(leaf.count);
+      bytes += leaf.bytes.length;
       if (bytes < BATCH_BYTES) continue;
-      workspace.signal.throwIfAborted();
+      signal.throwIfAborted();
+      task.advance(bytes);
       yield batch;
       [batch, bytes] = [[], 0];
     }
@@ -60,36 +111,19 @@ export async function* compactedRows(options: CompactionOptions): AsyncGenerator
   yield batch;
 }
 
-/** Returns the numbers of the rows that stay, among those up to the compaction's revision. */
-async function findLastRows(
-  { files, rows, revision, workspace }: CompactionOptions,
-  isInPass: (key: string) => boolean,
-): Promise<Iterable<number>> {
-  using task = startTask('finding the current keys', 'rows', rows);
-  const last = new Map<string, number>();
-  for (const file of files) {
-    for await (const leaf of file.leaves(BucketName.Key)) {
-      workspace.signal.throwIfAborted();
-      for (let i = 0; i < leaf.count; i += 1) {
-        const written = revisionOf(leaf, i);
-        if (written > revision) return last.values();
-        const key = keyOf(file, leaf, i);
-        if (!isInPass(key)) continue;
-        if (isTombstone(leaf.keySize(i)) && written < revision) last.delete(key);
-        else last.set(key, task.done + i);
-      }
-      task.advance(leaf.count);
-    }
-  }
-  return last.values();
-}
-
-function revisionOf(leaf: Page, index: number): number {
-  return mainRevision(leaf.bytes, leaf.keyStart(index), leaf.keySize(index));
-}
-
-/** To etcd, the row that --bump-revision adds belongs to the empty key. */
-function keyOf({ path }: SnapshotFile, leaf: Page, index: number): string {
+function rowAt({ path }: SnapshotFile, leaf: Page, index: number, number: number): Row {
+  const { bytes } = leaf;
   const fields = readRow(path, leaf, index);
-  return fields === undefined ? '' : leaf.bytes.toString('latin1', fields.keyStart, fields.keyEnd);
+  const start = leaf.keyStart(index);
+  const keySize = leaf.keySize(index);
+  return {
+    bytes,
+    start,
+    keySize,
+    valueSize: leaf.valueSize(index),
+    number,
+    revision: mainRevision(bytes, start, keySize),
+    key: fields === undefined ? '' : bytes.toString('latin1', fields.keyStart, fields.keyEnd),
+    lease: fields?.lease ?? 0n,
+  };
 }

@@ -10,14 +10,13 @@ const BATCH_BYTES = 256 * 1024;
 
 /**
  * Replays up to `position`, and writes the rows that etcd added on the way to a database of their
- * own. Which of them a compaction removes is known only at the end. Returns their number.
+ * own. Which of them a compaction removes is known only at the end.
  */
 export async function writeNewRows(
   replay: Replay,
   { kind, at }: Position,
   path: string,
-): Promise<number> {
-  let count = 0;
+): Promise<void> {
   async function* batches(): AsyncGenerator<readonly Element[]> {
     let batch = new RowBatch();
     for await (const { entry, changes, revision } of replay.entries(
@@ -26,10 +25,10 @@ export async function writeNewRows(
       if (kind === 'revision' && revision > at) break;
       // The base has these rows already.
       if (entry === undefined) continue;
-      const first = count;
+      let sub = 0;
       for (const write of writesOf(changes)) {
-        batch.add(write, revision, count - first);
-        count += 1;
+        batch.add(write, revision, sub);
+        sub += 1;
         if (!batch.isFull) continue;
         yield batch.finish();
         batch = new RowBatch();
@@ -42,7 +41,6 @@ export async function writeNewRows(
   for (const name of Object.values(BucketName))
     await database.bucket(name, name === BucketName.Key ? batches() : []);
   await database.end();
-  return count;
 }
 
 /** Encodes rows into one buffer, because a buffer for each would cost more than the replay. */

@@ -1,6 +1,5 @@
 import { mkdtemp } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import type { ByteString } from '../../base/model/bytes.ts';
 import type { Member, MembershipState } from '../../base/model/changes.ts';
 import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
 import { finishDatabase, leaseRow, uint64Row } from '../../storage/snapshot/new-database.ts';
@@ -11,7 +10,7 @@ import { appendTrailer } from '../../storage/snapshot/trailer.ts';
 import type { State } from '../../storage/state/state.ts';
 import { carriedRow, type Uncertainty } from '../replay/carried.ts';
 import { Replay } from '../replay/replay.ts';
-import { locate, outOfRange, type Target } from '../replay/target.ts';
+import { locate, outOfRange, type Position, type Target } from '../replay/target.ts';
 import type { Timeline } from '../replay/timeline.ts';
 import type { Workspace } from '../replay/workspace.ts';
 import type { TimeMark } from '../store/time-marks.ts';
@@ -62,10 +61,13 @@ export async function restore(
   { target, out, workspace, isBase = false, members }: RestoreOptions,
 ): Promise<Restored> {
   const { timeline, base, position } = await locate(timelines, target);
-  await using replay = await Replay.open(timeline, base, workspace);
+  const interest = { lastIndex: lastIndexFor(position, timeline) };
+  await using replay = await Replay.open(timeline, base, workspace, interest);
   const { state, input } = replay;
+  // The service retries a failed base, which must not fill the disk each time.
+  if (isBase) await workspace.requireSpace(input.snapshot?.meta.bytes ?? 0, dirname(out));
   const newRowsPath = join(await mkdtemp(join(workspace.dir, 'rows-')), 'new-rows.db');
-  const newRowCount = await writeNewRows(replay, position, newRowsPath);
+  await writeNewRows(replay, position, newRowsPath);
   const { revision, resolved, auth, alarms, membership } = state;
   const reached = position.kind === 'index' ? resolved.index : revision;
   if (reached < position.at && Number.isFinite(position.at))
@@ -73,20 +75,22 @@ export async function restore(
   await state.confirmResolved();
 
   await using newRows = await SnapshotFile.open(newRowsPath);
+  const isRewound = revision < (input.snapshot?.meta.revision ?? 0);
+  const ttls = new Map(Array.from(state.leases(), ([id, { ttl }]) => [id, ttl]));
+  const liveLeases = ttls.size;
+  let keys = 0;
   const rows = compactedRows({
     files: input.snapshot === undefined ? [newRows] : [input.snapshot, newRows],
-    rows: replay.baseRows + newRowCount,
-    keys: replay.peakKeys,
     revision: state.compactRevision,
     lastRevision: revision,
-    workspace,
+    onLiveKey: lease => {
+      keys += 1;
+      // etcd would keep the keys of a missing lease for ever.
+      if (isRewound && lease !== 0n && !ttls.has(lease)) ttls.set(lease, ENDED_LEASE_TTL);
+    },
+    signal: workspace.signal,
   });
   const { uncertain } = replay;
-  const isRewound = revision < (input.snapshot?.meta.revision ?? 0);
-  const ended = isRewound ? endedLeases(state) : [];
-  const leases = [...Array.from(state.leases(), ([id, { ttl }]) => ({ id, ttl })), ...ended]
-    .sort((a, b) => (BigInt.asUintN(64, a.id) < BigInt.asUintN(64, b.id) ? -1 : 1))
-    .map(({ id, ttl }) => leaseRow(id, ttl));
   const carried = isBase
     ? [carriedRow({ alarms, membership: withMembers(membership, members), uncertain })]
     : [];
@@ -95,7 +99,7 @@ export async function restore(
     async (handle, path) => {
       const database = new DatabaseWriter(handle);
       await database.bucket(BucketName.Key, whileSpaceLasts(rows, workspace, dirname(out)));
-      await database.bucket(BucketName.Lease, [leases]);
+      await database.bucket(BucketName.Lease, [leaseRows(ttls)]);
       await database.bucket(BucketName.Meta, [metaRows(state), carried]);
       await appendTrailer(path, handle, await finishDatabase(database, auth));
       return (await handle.stat()).size;
@@ -108,25 +112,28 @@ export async function restore(
   return {
     timeline,
     index: resolved.index,
-    endedLeases: isRewound ? ended.length : undefined,
+    endedLeases: isRewound ? ttls.size - liveLeases : undefined,
     revision,
     arrival: input.marks.arrivalOf(resolved.index),
     clusterVersion: membership.clusterVersion,
     bytes,
-    keys: state.keyCount,
-    leases: leases.length,
+    keys,
+    leases: ttls.size,
     users: auth.users.size,
     roles: auth.roles.size,
     uncertain,
   };
 }
 
-/** etcd would keep the keys of a missing lease for ever. */
-function endedLeases(state: State): { readonly id: bigint; readonly ttl: number }[] {
-  const ids = new Set<bigint>();
-  for (const [, { lease }] of state.scanKeys('' as ByteString, undefined))
-    if (lease !== 0n && state.getLease(lease) === undefined) ids.add(lease);
-  return Array.from(ids, id => ({ id, ttl: ENDED_LEASE_TTL }));
+/** Bounds the entries that lead to a position. A revision ends before the next base. */
+function lastIndexFor({ kind, at }: Position, { bases }: Timeline): number | undefined {
+  return kind === 'index' ? at : bases.find(({ revision }) => revision > at)?.index;
+}
+
+function leaseRows(ttls: ReadonlyMap<bigint, number>): Element[] {
+  return [...ttls]
+    .sort(([a], [b]) => (BigInt.asUintN(64, a) < BigInt.asUintN(64, b) ? -1 : 1))
+    .map(([id, ttl]) => leaseRow(id, ttl));
 }
 
 function withMembers(membership: MembershipState, members?: readonly Member[]): MembershipState {
