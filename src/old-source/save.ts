@@ -129,8 +129,9 @@ export async function downloadSnapshot(options: DownloadOptions): Promise<Snapsh
   const path = join(folder, 'snapshot.db');
   await rename(await download(options), path);
   await using file = await open(path, 'r+');
-  await file.sync();
-  const snapshot = await SnapshotFile.open(path);
+  // The disk writes the file while its hash is checked.
+  await Promise.all([file.sync(), SnapshotFile.open(path).then(checked => checked.close())]);
+  const snapshot = await SnapshotFile.open(path, 'known');
   if (snapshot.meta.hasHash && snapshot.meta.revision >= from.revision) return snapshot;
   await snapshot.close();
   const text = `the snapshot of ${from.name} is incomplete, or older than its revision ${from.revision}`;

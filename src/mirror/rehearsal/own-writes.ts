@@ -7,7 +7,6 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { readHeader } from '../../etcd/client/header.ts';
 import { quote } from '../../etcd/wire/describe.ts';
-import { readHistory } from '../../old-source/read-history.ts';
 import { saveChanges } from '../../old-source/save.ts';
 import {
   type RehearsalSaveOptions as Options,
@@ -97,13 +96,7 @@ export async function findLaterWrite(
   standby: PromotedStandby,
   { revision: after }: { readonly revision: number },
 ): Promise<ByteString | undefined> {
-  const { context, client, checkpoint, signal } = standby;
+  const { context, client, checkpoint } = standby;
   const filter = keyFilterOf(context.config);
-  const { revision: upTo } = await readHeader(client, keyOf(standby));
-  let hasPut = false;
-  const isKnown = await readHistory(client, { after, upTo, signal }, changes => {
-    hasPut ||= changes.some(({ key, value }) => value !== undefined && filter.isTarget(key));
-  });
-  if (isKnown && !hasPut) return undefined;
   return await new UnsavedWrites(client, filter, { ...checkpoint, savedRevision: after }).find();
 }

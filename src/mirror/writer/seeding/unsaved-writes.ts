@@ -1,27 +1,31 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
-import { type ByteString, fromByteString } from '../../../base/model/bytes.ts';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
-import { checkpointKey } from '../../../checkpoint/checkpoint.ts';
+import { checkpointKey, tryDecodeCheckpoint } from '../../../checkpoint/checkpoint.ts';
+import { FAILBACK_WRITER } from '../../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../../etcd/client/int64.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
 import type { KeyPage } from '../../../etcd/paging/page-cursor.ts';
+import { readHistory } from '../../../old-source/read-history.ts';
+
+const HISTORY_TIMEOUT_MS = 10_000;
 
 /**
  * Finds keys that clients have put at the destination since `failback` saved it. Seeding must not
  * overwrite them. Deletions do not count: they hold no data, and expiring leases cause them too.
  */
 export class UnsavedWrites {
-  readonly #client: Pick<EtcdClient, 'range'>;
+  readonly #client: EtcdClient;
   readonly #filter: KeyFilter;
   readonly #checkpointKey: Uint8Array;
   readonly #savedRevision: number | undefined;
   readonly #replicatedRevisions = new Set<number>();
 
   constructor(
-    client: Pick<EtcdClient, 'range'>,
+    client: EtcdClient,
     filter: KeyFilter,
     { clusterId, savedRevision }: Pick<Checkpoint, 'clusterId' | 'savedRevision'>,
   ) {
@@ -34,6 +38,7 @@ export class UnsavedWrites {
   /** Returns the first such key in `page`, or by default in all replicated ranges. */
   async find(page?: KeyPage): Promise<ByteString | undefined> {
     if (this.#savedRevision === undefined) return undefined;
+    if (page === undefined && (await this.#hasNoPutAfter(this.#savedRevision))) return undefined;
     for await (const keys of page === undefined ? this.#allPages() : [page]) {
       for (const [key, { revision = 0 }] of keys)
         if (revision > this.#savedRevision && !(await this.#isReplicated(revision))) return key;
@@ -45,6 +50,27 @@ export class UnsavedWrites {
   async refuse(): Promise<void> {
     const key = await this.find();
     if (key !== undefined) throw unsavedWriteError(key);
+  }
+
+  /**
+   * Returns true if the history proves it. That is far cheaper than listing the keys, for which etcd
+   * reads every value.
+   */
+  async #hasNoPutAfter(after: number): Promise<boolean> {
+    const { header, kvs } = await this.#client.range({ key: this.#checkpointKey });
+    const writer = tryDecodeCheckpoint(kvs[0]?.value ?? EMPTY_BYTES)?.writer;
+    // The member would read all that an interrupted seeding has written into memory.
+    if (toNumber(kvs[0]?.mod_revision) > after && writer !== FAILBACK_WRITER) return false;
+    const signal = AbortSignal.timeout(HISTORY_TIMEOUT_MS);
+    const range = { after, upTo: toNumber(header?.revision), signal };
+    let hasPut = false;
+    // The login may not be allowed to watch all keys. The listing reports any other failure.
+    const isComplete = await readHistory(this.#client, range, changes => {
+      hasPut ||= changes.some(
+        ({ key, value }) => value !== undefined && this.#filter.isTarget(key),
+      );
+    }).catch(() => false);
+    return isComplete && !hasPut;
   }
 
   #allPages(): AsyncGenerator<KeyPage> {

@@ -1,7 +1,7 @@
 // @module-tag ci
 // @module-tag data-safety
 
-import { afterAll, beforeEach, expect, test } from 'vitest';
+import { afterAll, beforeEach, expect, test, vi } from 'vitest';
 import { NEW_AUTH_STATE } from '../../../../src/base/model/auth.ts';
 import {
   type ByteString,
@@ -615,4 +615,22 @@ test('in a failback, stops at a key that a client put after the start, but not a
   expect(await rig.seed()).toMatchObject({ puts: 1, deletes: 1 });
   const unsaved = new UnsavedWrites(rig.client, keyFilterOf(loadConfig({}, {})), checkpoint);
   expect(await unsaved.find()).toBeUndefined();
+});
+
+test('a failback lists the keys only if the history does not rule out an unsaved write', async () => {
+  await using rig = new Rig({ endpoints: cluster.endpoints });
+  const put = async (key: string): Promise<number> =>
+    JSON.parse(await cluster.etcdctl(['put', key, 'v', '-w', 'json'])).header.revision;
+  const saved = { clusterId: CLUSTER_ID, savedRevision: await put('saved') };
+  const unsaved = new UnsavedWrites(rig.client, keyFilterOf(loadConfig({}, {})), saved);
+  const range = vi.spyOn(rig.client, 'range');
+  await cluster.etcdctl(['del', 'saved']);
+  await put(`${CHECKPOINT_KEY}/replaced`);
+  expect(await unsaved.find()).toBeUndefined();
+  expect(range.mock.calls.filter(([request]) => request.range_end)).toEqual([]);
+
+  await put('late');
+  expect(await unsaved.find()).toBe('late');
+  await rig.client.compact(await put(`${CHECKPOINT_KEY}/replaced`));
+  expect(await unsaved.find()).toBe('late');
 });
