@@ -143,6 +143,7 @@ export class Attempt {
       released: this.#released.signal,
       onReceiving: () => {
         this.receiver = pipeline;
+        promoter.onReceiving(pipeline);
       },
     };
     const pipeline: Pipeline = new Pipeline(this.#context, {

@@ -77,6 +77,7 @@ export class Promoter {
   #isPromoteCommand = false;
   /** When the process or its current pipeline started. Earlier silence was not observed. */
   #listeningSinceMs = performance.now();
+  #listener: Pipeline | undefined;
 
   constructor(context: PromoterContext, options: PromoterOptions) {
     this.#context = context;
@@ -154,9 +155,15 @@ export class Promoter {
     }
   }
 
+  /** During a rehearsal, a pipeline observes the source's silence long before it writes. */
+  onReceiving(pipeline: Pipeline): void {
+    if (this.#listener !== pipeline) this.#listeningSinceMs = performance.now();
+    this.#listener = pipeline;
+  }
+
   /** Starts the waiting promotion, if any, now that a pipeline is writing. */
   onWriting(pipeline: Pipeline): void {
-    this.#listeningSinceMs = performance.now();
+    this.onReceiving(pipeline);
     const waiting = this.#waiting;
     if (this.#promotion?.isRecorded) this.#context.promotions.clear();
     if (waiting === undefined) return;

@@ -2,18 +2,21 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { ErrorLog } from '../../../src/base/errors/error-log.ts';
 import { SyncerError } from '../../../src/base/errors/errors.ts';
 import { createLogger } from '../../../src/base/logger.ts';
 import { Metrics } from '../../../src/base/metrics.ts';
+import { untilAborted } from '../../../src/base/util/pause.ts';
 import { encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import { type GivenFlags, loadConfig } from '../../../src/config/load.ts';
 import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import type { Pipeline } from '../../../src/mirror/pipeline/pipeline.ts';
 import { Promoter } from '../../../src/mirror/promote/promoter.ts';
 import { PromotionQueue } from '../../../src/server/promotion/queue.ts';
+import { SOURCE_PROBE_MS, SOURCE_TIMEOUT_MS } from '../../../src/server/promotion/source-wait.ts';
 import { RaftOfflineSource } from '../../../src/sources/raft/offline-source.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 import { FakeDestination } from '../writer/fake-destination.ts';
 
 const request = {
@@ -103,6 +106,33 @@ test('can connect to the source again after a promotion requested before the fir
   await promotions.idle();
   expect(promotions.queue.current?.status?.step).toBe('refused');
   expect(await promotions.withConnectTimeout(signal, async search => search.aborted)).toBe(false);
+});
+
+test.each([
+  ['the same', SOURCE_PROBE_MS],
+  ['another', SOURCE_TIMEOUT_MS],
+])('after silence in a rehearsal, a failover with %s pipeline waits %d ms', async (which, ms) => {
+  useFakeClock();
+  const promotions = promotionsOf();
+  let waitedMs: number | undefined;
+  const pipeline = {
+    source: { identity: { clusterId: 1n }, contact: {} },
+    endSignal: new AbortController().signal,
+    storage,
+    async readIndex(_: number, signal: AbortSignal) {
+      const startedMs = performance.now();
+      await untilAborted(signal);
+      waitedMs = performance.now() - startedMs;
+      throw new SyncerError('DEST_PERMISSION', 'refused');
+    },
+  } as unknown as Pipeline;
+  promotions.onReceiving(which === 'the same' ? pipeline : ({} as Pipeline));
+  await vi.advanceTimersByTimeAsync(SOURCE_TIMEOUT_MS);
+  promotions.queue.begin({ ...request, dryRun: false });
+  promotions.noteRehearsalEnded();
+  promotions.onWriting(pipeline);
+  await vi.advanceTimersByTimeAsync(2 * SOURCE_TIMEOUT_MS);
+  expect(waitedMs).toBeCloseTo(ms, -1);
 });
 
 test('cannot cancel the remaining work once the promotion record is written', async () => {

@@ -248,7 +248,12 @@ export class Seeding {
     const { leases } = this.#destination;
     using task = startTask("reading the leases' TTLs", 'leases', this.#unknownLeases.length);
     await inParallel(this.#unknownLeases.splice(0), LOOKUPS_IN_FLIGHT, async ([id, ttl]) => {
-      const isRight = () => leases.hasLongEnoughTtl(id, ttl);
+      // An undo has just adopted the leases, and their keepalives reveal the TTLs faster than lookups.
+      const isKnown = this.#mark.undo && leases.has(id) && !leases.isUnverified(id);
+      const isRight = async (): Promise<boolean> =>
+        isKnown
+          ? leases.isLongEnough(leases.ttlOf(id, ttl), ttl)
+          : await leases.hasLongEnoughTtl(id, ttl);
       if (!(await this.#options.commits.retry('look up a lease', isRight)))
         this.#changedLeases.add(id);
       task.advance();
