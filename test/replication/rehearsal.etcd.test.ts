@@ -99,6 +99,37 @@ longTest(
   },
 );
 
+longTest("an undo does not hide another client's writes from before the rehearsal", async () => {
+  await using mirror = await startPair();
+  const { source, standby, syncer, command } = mirror;
+  const rehearseAndUndo = async (): Promise<void> => {
+    // Without a compaction, the undo can take the changed keys from the standby's history.
+    await command([...REHEARSE, '--bump-limit=0']);
+    await syncer.until(isRehearsing);
+    await command(UNDO);
+    await syncer.caughtUp();
+    await command(['promote', '--confirm-cleanup', '--yes']);
+  };
+  await run(source, 'put a source', 'put b source');
+  syncer.start();
+  await syncer.caughtUp();
+
+  await run(standby, 'put a foreign', 'del b');
+  await syncer.until(({ audit }) => audit?.changed_keys === 2);
+  await rehearseAndUndo();
+  expect(await settledDifferences(source, standby)).toEqual([]);
+
+  await run(standby, 'put stranger foreign');
+  const writtenMs = performance.now();
+  await until(async () => {
+    const seconds = (performance.now() - writtenMs) / 1_000;
+    return ((await syncer.status()).audit?.seconds ?? seconds) < seconds;
+  }, 'the audit to pass the write');
+  expect(await command(['check'], 1)).toContain('stranger');
+  await rehearseAndUndo();
+  expect(await command(['check'], 1)).toContain('stranger');
+});
+
 longTest.each(['running', 'restarted', 'stopped'])(
   "a failover during a rehearsal has the source's writes, with the service %s",
   async service => {
