@@ -41,6 +41,20 @@ test('a pipe gets a line after five seconds, and then every ten', () => {
   expect(output.after(20)).toEqual(['hashing: 5.0 s so far', 'hashing: 15.0 s so far', '']);
 });
 
+test('a line that is due between two counted tasks waits for the figures of the second', () => {
+  using output = open(false);
+  using _ = startTask('checking');
+  using service = new ServiceTasks();
+  service.update({ tasks: [UPLOAD] });
+  output.after(4);
+  service.update({});
+  expect(output.after(2)).toEqual(['']);
+  service.update({ tasks: [UPLOAD] });
+  expect(output.after(1)).toEqual([`${UPLOAD.step}: ${UPLOAD.detail}`, '']);
+  service.update({});
+  expect(output.after(10)).toContain('checking: 17.0 s so far');
+});
+
 test('the bar gives way to other output, and to a question', () => {
   using output = open(true);
   {

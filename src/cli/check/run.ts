@@ -10,7 +10,6 @@ import { hasV2Keys, v2KeysSkippedError } from '../../preflight/v2-keys.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import { checkWithEnsemble } from '../../sources/zookeeper/check/ensemble-check.ts';
 import { fetchStatus } from '../inspect/status.ts';
-import { sendProgressTo } from '../terminal/progress.ts';
 import type { CheckFlags } from './flags.ts';
 import { authenticateAt } from './logins.ts';
 import type { CheckResumeFile } from './resume-file.ts';
@@ -33,10 +32,7 @@ interface SourceCheck {
   readonly resumeFile: CheckResumeFile | undefined;
 }
 
-/**
- * Compares the destination with the running source, showing progress as a bar on a terminal and as
- * log lines otherwise.
- */
+/** Compares the destination with the running source. */
 export async function checkSource(
   inputs: SourceCheck,
   common: CommonCheckOptions,
@@ -65,7 +61,6 @@ export async function checkSource(
         ? undefined
         : { list: logins, source: sourceLogin, destination: destinationLogin },
   });
-  sendProgressTo(common.logger);
   const report = await runResumably(run, resumeFile, common.logger);
   await resumeFile?.remove();
   if ((await hasV2Keys(config, common.logger, new AbortController().signal)) === true) {

@@ -10,6 +10,8 @@ const DRAW_MS = 200;
 const SAMPLE_MS = 1_000;
 const FIRST_LINE_SECONDS = 5;
 const LINE_INTERVAL_MS = 10_000;
+/** A task is not listed at once, so only the enclosing step shows between two counted ones. */
+const GAP_MS = 3_000;
 
 let serviceTasks: readonly TaskStatus[] = [];
 let progressLogger: Logger | undefined;
@@ -74,11 +76,15 @@ function printRegularly(
   print: (task: TaskStatus) => void,
 ): Disposable {
   let nextMs = 0;
+  let countedMs = Number.NEGATIVE_INFINITY;
   const timer = setInterval(() => {
-    if (performance.now() < nextMs) return;
-    for (const task of currentTasks().filter(isDue)) {
+    const [tasks, nowMs] = [currentTasks(), performance.now()];
+    if (tasks.some(({ done }) => done !== undefined)) countedMs = nowMs;
+    else if (nowMs - countedMs < GAP_MS) return;
+    if (nowMs < nextMs) return;
+    for (const task of tasks.filter(isDue)) {
       print(task);
-      nextMs = performance.now() + LINE_INTERVAL_MS - SAMPLE_MS / 2;
+      nextMs = nowMs + LINE_INTERVAL_MS - SAMPLE_MS / 2;
     }
   }, SAMPLE_MS).unref();
   return { [Symbol.dispose]: () => clearInterval(timer) };
