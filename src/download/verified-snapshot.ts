@@ -1,9 +1,10 @@
 import { constants } from 'node:fs';
-import { copyFile, open, rename, rm } from 'node:fs/promises';
+import { chmod, copyFile, open, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import type { IdentifiedSource } from '../base/model/source-identity.ts';
+import { startTask } from '../base/tasks.ts';
 import type { PendingSnapshot, PendingSnapshots } from '../storage/snapshot/pending-snapshots.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile, type SnapshotMeta } from '../storage/snapshot/snapshot-file.ts';
@@ -38,6 +39,21 @@ export async function verifySnapshotFile(
   return { position, file: path, membership: undefined, rows: rows ?? 0, keyPages, meta };
 }
 
+/** Verifies a download while the disk writes it, which leaves `stageSnapshot` little to wait for. */
+export async function verifyAndSync(path: string, logger: Logger): Promise<VerifiedSnapshot> {
+  const syncing = syncSnapshot(path).catch((cause: unknown) => {
+    throw new SyncerError('SNAPSHOT_WRITE', `${path}: ${errorText(cause)}`, {}, { cause });
+  });
+  const [snapshot] = await Promise.all([verifySnapshotFile(path, logger), syncing]);
+  return snapshot;
+}
+
+async function syncSnapshot(path: string): Promise<void> {
+  using _ = startTask('waiting for the disk to store a snapshot');
+  await using file = await open(path, 'r+');
+  await file.sync();
+}
+
 /**
  * Returns the ID of the cluster that a snapshot was taken from, which must be the source. Throws
  * SNAPSHOT_FOREIGN if the two have no member in common.
@@ -67,13 +83,8 @@ export async function stageSnapshot(
     if (dirname(file) === snapshots.dir) await rename(file, staged);
     // Uses a copy-on-write clone if the file system supports it.
     else await copyFile(file, staged, constants.COPYFILE_FICLONE);
-    const copy = await open(staged, 'r+');
-    try {
-      await copy.chmod(0o600);
-      await copy.sync();
-    } finally {
-      await copy.close();
-    }
+    await chmod(staged, 0o600);
+    await syncSnapshot(staged);
     await snapshots.add(staged, position, membership, rows, keyPages);
   } catch (error) {
     await rm(staged, { force: true });

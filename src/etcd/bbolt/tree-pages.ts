@@ -14,10 +14,10 @@ export class TreePages {
   #leafDepth: number | undefined;
   #isRegular = true;
 
-  constructor(meta: Meta) {
+  constructor(meta: Meta, pages: PageSet = new PageSet(meta.highWater)) {
     this.pageSize = meta.pageSize;
     this.version = versionOf(meta);
-    this.#pages = new PageSet(meta.highWater);
+    this.#pages = pages;
   }
 
   /** undefined for an inline bucket, which has no pages. */
@@ -28,6 +28,10 @@ export class TreePages {
   /** The ID after the tree's last page. */
   get end(): number {
     return this.#end;
+  }
+
+  get bytes(): number {
+    return this.#count * this.pageSize;
   }
 
   /** The tree's share of the pages before `end`. */
@@ -56,6 +60,17 @@ export class TreePages {
     this.#isRegular &&=
       (min === undefined || min.equals(page.key(0))) &&
       (page.isLeaf ? depth === this.#leafDepth && !hasBuckets(page) : page.count > 1);
+  }
+
+  /** Returns the same tree, as part of a database that has kept its pages in place. */
+  keptIn(meta: Meta): TreePages {
+    const tree = new TreePages(meta, this.#pages);
+    tree.#root = this.#root;
+    tree.#count = this.#count;
+    tree.#end = this.#end;
+    tree.#leafDepth = this.#leafDepth;
+    tree.#isRegular = this.#isRegular;
+    return tree;
   }
 
   /** Zeroes the pages that are not the tree's, in a run of pages that starts with `first`. */

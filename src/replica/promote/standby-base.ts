@@ -1,15 +1,14 @@
-import { open, rename, rm } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Context } from '../../config/context.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
-import { readDatabase } from '../../etcd/bbolt/patched-database.ts';
-import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
+import type { VerifiedSnapshot } from '../../download/verified-snapshot.ts';
 import { oldestMinorVersion } from '../cluster/versions.ts';
 import { awaitServing } from '../peer/catching-up.ts';
 import { type ClientPort, ClientPorts, tryEachPort } from '../peer/client-ports.ts';
+import { relabel } from '../seeding/relabel.ts';
 import type { SnapshotOrigin } from '../seeding/seeder.ts';
-import { type StandbyIdentity, writeStandbyDatabase } from '../seeding/standby-database.ts';
+import type { StandbyIdentity } from '../seeding/standby-database.ts';
 import type { ReplicaSession } from '../session/session.ts';
 
 /*
@@ -86,11 +85,12 @@ async function saveFrom(
   const { clientPorts, seeder } = session;
   // The log may no longer have the entries that a lagging member has yet to apply.
   await catchUp(context, session, member);
-  const convert = async (file: string): Promise<void> => {
-    await relabel(file, await sourceIdentityOf(file, session), signal);
+  const convert = async (snapshot: VerifiedSnapshot): Promise<VerifiedSnapshot> => {
+    const base = await relabel(snapshot, sourceIdentityOf(snapshot, session), signal);
     // A difference that was known earlier has refused the rehearsal.
     if (session.readiness.hasDifference)
       throw new SyncerError('STANDBY_DIFFERS', "its data differs from the source's");
+    return base;
   };
   using ports = new ClientPorts(context, clientPorts);
   await tryEachPort(await ports.findFor(member), (client, port) =>
@@ -99,12 +99,10 @@ async function saveFrom(
 }
 
 /** Returns the metadata that the source had when it held the data of a member's snapshot. */
-async function sourceIdentityOf(
-  file: string,
+function sourceIdentityOf(
+  { meta }: VerifiedSnapshot,
   { node, log, link }: ReplicaSession,
-): Promise<StandbyIdentity> {
-  await using snapshot = await SnapshotFile.open(file);
-  const { meta } = snapshot;
+): StandbyIdentity {
   const index = node.leader.sourceOf(meta);
   const term = index === undefined ? undefined : log.termAt(index);
   if (!meta.hasHash || index === undefined || term === undefined) {
@@ -114,27 +112,6 @@ async function sourceIdentityOf(
   const versions = [...link.versions, meta.membership.clusterVersion].filter(Boolean);
   const clusterVersion = `${oldestMinorVersion(versions)}.0`;
   return { members: link.members, clusterVersion, position: { index, term } };
-}
-
-/** Replaces a snapshot with one that has the same data and other metadata. */
-async function relabel(
-  file: string,
-  identity: StandbyIdentity,
-  signal: AbortSignal,
-): Promise<void> {
-  const [written, patched] = [`${file}.written`, `${file}.patched`];
-  try {
-    const database = await writeStandbyDatabase(written, { file }, identity, signal);
-    if (database.base === undefined) return await rename(written, file);
-    await using handle = await open(patched, 'w', 0o600);
-    for await (const chunk of readDatabase(database)) {
-      signal.throwIfAborted();
-      await handle.writeFile(chunk);
-    }
-    await rename(patched, file);
-  } finally {
-    for (const path of [written, patched]) await rm(path, { force: true });
-  }
 }
 
 /** The member keeps applying writes while it sends, so its quota is watched like the source's. */

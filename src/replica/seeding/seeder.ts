@@ -8,7 +8,11 @@ import type { DatabaseSizes } from '../../download/database-sizes.ts';
 import { type SaveOptions, saveSnapshot } from '../../download/save-snapshot.ts';
 import type { TransferPolicy } from '../../download/transfer-policy.ts';
 import { TransferProgress } from '../../download/transfer-progress.ts';
-import { stageSnapshot, verifySnapshotFile } from '../../download/verified-snapshot.ts';
+import {
+  stageSnapshot,
+  type VerifiedSnapshot,
+  verifyAndSync,
+} from '../../download/verified-snapshot.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Progress } from '../../server/status/fields/phase.ts';
 import type { PendingSnapshots } from '../../storage/snapshot/pending-snapshots.ts';
@@ -17,6 +21,9 @@ import type { SnapshotSender } from './snapshot-sender.ts';
 
 /** The member that sends a snapshot. */
 export type SnapshotOrigin = Pick<SaveOptions, 'client' | 'sizes' | 'signal'>;
+
+/** Turns a standby member's snapshot into one of the source, in the same file. */
+type Conversion = (snapshot: VerifiedSnapshot) => Promise<VerifiedSnapshot>;
 
 export interface SeederOptions {
   /** A client for the source. */
@@ -86,18 +93,14 @@ export class Seeder {
     await this.#save(this.#options, this.#options.policy);
   }
 
-  /** @param convert turns the member's file into a snapshot of the source */
-  async saveFromStandby(
-    member: SnapshotOrigin,
-    convert: (file: string) => Promise<void>,
-  ): Promise<void> {
+  async saveFromStandby(member: SnapshotOrigin, convert: Conversion): Promise<void> {
     await this.#save(member, this.#options.standbyPolicy, convert);
   }
 
   async #save(
     { client, sizes, signal }: SnapshotOrigin,
     policy: TransferPolicy,
-    convert?: (file: string) => Promise<void>,
+    convert?: Conversion,
   ): Promise<void> {
     const { snapshots, logger } = this.#options;
     const { dir } = snapshots;
@@ -112,8 +115,8 @@ export class Seeder {
     this.#download = download;
     try {
       file = await saveSnapshot({ client, sizes, dir, policy, onProgress, signal });
-      await convert?.(file);
-      await stageSnapshot(snapshots, await verifySnapshotFile(file, logger));
+      const snapshot = await verifyAndSync(file, logger);
+      await stageSnapshot(snapshots, convert ? await convert(snapshot) : snapshot);
     } finally {
       this.#download = undefined;
       if (file !== undefined) await rm(file, { force: true });

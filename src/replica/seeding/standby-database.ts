@@ -3,6 +3,7 @@ import { dirname } from 'node:path';
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
+import { startTask } from '../../base/tasks.ts';
 import { diskSpaceShortage, requireFreeSpace } from '../../base/util/files.ts';
 import { DatabaseWriter, type Element, elementOf } from '../../etcd/bbolt/database-writer.ts';
 import type { Page } from '../../etcd/bbolt/page.ts';
@@ -69,12 +70,17 @@ export async function writeStandbyDatabase(
     [BucketName.Cluster, [textElement('clusterVersion', identity.clusterVersion)]],
     [BucketName.Meta, await metaElements(snapshot, identity)],
   ]);
+  using task = startTask('rewriting a snapshot', 'bytes', isPatch ? 0 : tree.bytes);
+  const onLeaf = (leaf: Page): void => {
+    signal.throwIfAborted();
+    task.advance(leaf.bytes.length);
+  };
   for (const name of Object.values(BucketName)) {
     if (name === kept?.name) continue;
     const replacement = changed.get(name);
     await database.bucket(
       name,
-      replacement === undefined ? rowsOf(snapshot, name, added, signal) : [replacement],
+      replacement === undefined ? rowsOf(snapshot, name, added, onLeaf) : [replacement],
     );
   }
   return { path, bytes: await database.end(), base: kept && { path: file, tree } };
@@ -84,10 +90,10 @@ async function* rowsOf(
   snapshot: SnapshotFile,
   name: ByteString,
   addedKeys: readonly Element[],
-  signal: AbortSignal,
+  onLeaf: (leaf: Page) => void,
 ): AsyncGenerator<readonly Element[]> {
   for await (const leaf of snapshot.leaves(name)) {
-    signal.throwIfAborted();
+    onLeaf(leaf);
     yield Array.from({ length: leaf.count }, (_, i) => elementAt(leaf, i));
   }
   if (name === BucketName.Key) yield addedKeys;

@@ -3,7 +3,10 @@
 import { readFileSync, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
 import { expect, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { verifyAndSync } from '../../../src/download/verified-snapshot.ts';
 import { readDatabase } from '../../../src/etcd/bbolt/patched-database.ts';
+import { relabel } from '../../../src/replica/seeding/relabel.ts';
 import { writeStandbyDatabase } from '../../../src/replica/seeding/standby-database.ts';
 import { seededRandom } from '../../kit/load.ts';
 import { Folder, readAll, withTrailer } from '../../storage/snapshot/file.ts';
@@ -18,7 +21,17 @@ const MEMBER = {
   isLearner: false,
 };
 const IDENTITY = { members: [MEMBER], clusterVersion: '3.6.0', position: { index: 900, term: 7 } };
+const logger = createLogger({ level: 'error', format: 'json' });
 const SECRET = 'must-not-reach-the-standby';
+
+/** Buffers are slow to compare. */
+function rowsAsText({ rows }: Awaited<ReturnType<typeof readAll>>) {
+  return rows.map(({ record, ...rest }) => ({
+    ...rest,
+    ...record,
+    value: record?.value.toString(),
+  }));
+}
 
 /** Returns what a member would receive for a snapshot. */
 async function convert(folder: Folder, snapshot: Buffer) {
@@ -30,10 +43,7 @@ async function convert(folder: Folder, snapshot: Buffer) {
   expect(readFileSync(file).equals(snapshot)).toBe(true);
   expect(statSync(written.path).mode & 0o777).toBe(0o600);
   const [before, after] = [await readAll(file), await readAll(folder.write(bytes, 'received'))];
-  const [rowsBefore, rowsAfter] = [before, after].map(({ rows }) =>
-    rows.map(({ record, ...rest }) => ({ ...rest, ...record, value: record?.value.toString() })),
-  );
-  expect(rowsAfter).toEqual(rowsBefore);
+  expect(rowsAsText(after)).toEqual(rowsAsText(before));
   expect(after.leases).toEqual(before.leases);
   expect(after.meta).toMatchObject({ ...IDENTITY.position, revision: before.meta.revision });
   expect([...after.meta.membership.members.values()]).toEqual([MEMBER]);
@@ -69,6 +79,39 @@ test.each([
     expect(received.isPatch, `seed ${seed}`).toBe(isPatch);
     expect(received.bytes.includes(SECRET), `seed ${seed}`).toBe(false);
   }
+});
+
+test.each([
+  ['a dense file is relabeled in place', 0.1, true],
+  ['a sparse file is relabeled as a copy', 0.7, false],
+])('%s, and seeds the same data afterwards', async (_, freeShare, isInPlace) => {
+  using folder = new Folder();
+  const { signal } = new AbortController();
+  const other = { ...IDENTITY, members: [{ ...MEMBER, id: 5n }], position: { index: 8, term: 2 } };
+  for (let seed = 1; seed <= 7; seed += 1) {
+    const file = folder.write(randomSnapshot(seed, freeShare));
+    const [before, { ino }] = [await readAll(file), statSync(file)];
+    const base = await relabel(await verifyAndSync(file, logger), other, signal);
+    expect(statSync(file).ino === ino).toBe(isInPlace);
+    expect(base).toEqual(await verifyAndSync(file, logger));
+    expect([...base.meta.membership.members.values()]).toEqual(other.members);
+
+    const written = await writeStandbyDatabase(folder.path('written'), base, IDENTITY, signal);
+    const sent = await buffer(readDatabase(written));
+    const after = await readAll(folder.write(sent, 'received'));
+    expect([rowsAsText(after), after.leases]).toEqual([rowsAsText(before), before.leases]);
+    expect(sent.includes(SECRET)).toBe(false);
+  }
+});
+
+test('a download with a wrong hash or a damaged page does not become a base', async () => {
+  using folder = new Folder();
+  const flipped = randomSnapshot(2, 0);
+  flipped.write('8', flipped.indexOf('7,7,'));
+  const damaged = withTrailer(withKeys(at => [[revision(2), at.allocate()], leaf(at, 3)]));
+  const verify = (bytes: Buffer) => verifyAndSync(folder.write(bytes), logger);
+  await expect(verify(flipped)).rejects.toMatchObject({ code: 'SNAPSHOT_HASH' });
+  await expect(verify(damaged)).rejects.toMatchObject({ code: 'SNAPSHOT_DAMAGED' });
 });
 
 type Child = readonly [Buffer, number];
