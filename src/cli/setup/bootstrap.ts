@@ -14,7 +14,6 @@ import { addOptions, parseClusterId, parseCount } from '../options/command-optio
 import { loadKeyConfig, requireMirror } from '../options/load-config.ts';
 import { sourceOf } from '../sources.ts';
 import { printResult, stderrLogger, stopOnSignal } from '../terminal/command-io.ts';
-import { sendProgressTo } from '../terminal/progress.ts';
 import { parseMembers } from '../terminal/shell-commands.ts';
 import { logPreflight } from './log-preflight.ts';
 import { buildNewStandby, type StandbyFlags } from './new-standby.ts';
@@ -99,7 +98,6 @@ export function bootstrapCommand(parent: Command): void {
       if (options.standbyOut === undefined) requireEndpoints('dest', config);
       else if (options.snapshot === undefined) requireEndpoints('source', config);
       const logger = stderrLogger(config);
-      sendProgressTo(logger);
       if (options.standbyOut !== undefined) await buildNewStandby(config, options, logger);
       else if (options.snapshot === undefined) await fromSource(config, options, logger);
       else await bootstrapFromFile(config, options, options.snapshot, logger);
