@@ -84,10 +84,13 @@ function renderLink({ state, text, path }) {
 }
 
 /** @param {import('../../base/tasks.ts').TaskStatus} task */
-function taskItem({ step, detail, done = 0, total }) {
-  const bar = document.createElement('progress');
-  if (total !== undefined) bar.value = done / total;
-  return node('label', '', node('strong', '', step), node('span', '', detail), bar);
+function taskItem({ step, detail, done = 0, total, stalled }) {
+  const item = node('label', '', node('span', 'step', step), node('span', 'figures', detail));
+  if (stalled) item.dataset.state = 'warning';
+  // An indeterminate bar would restart its animation at each poll, and look like an amount.
+  if (total !== undefined)
+    item.append(Object.assign(document.createElement('progress'), { value: done / total }));
+  return item;
 }
 
 /** @param {import('../restarts/types.ts').Restart} restart */
