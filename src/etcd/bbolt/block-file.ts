@@ -44,11 +44,7 @@ export class BlockFile {
     if (start + length > this.bytes) {
       throw snapshotDamaged(this.path, undefined, `the file ends before byte ${start + length}`);
     }
-    if (length > READ_AHEAD * BLOCK_BYTES) {
-      const bytes = Buffer.allocUnsafeSlow(length);
-      await readExactly(this.path, this.#handle, [bytes], start);
-      return bytes;
-    }
+    if (length > READ_AHEAD * BLOCK_BYTES) return await this.readUncached(start, length);
     // Most blocks have been read ahead, and copying them costs far less than another read.
     const parts: Buffer[] = [];
     for (let at = start - (start % BLOCK_BYTES); at < start + length; at += BLOCK_BYTES) {
@@ -56,6 +52,13 @@ export class BlockFile {
       parts.push(block.subarray(Math.max(start - at, 0), start + length - at));
     }
     return parts.length === 1 ? (parts[0] as Buffer) : Buffer.concat(parts);
+  }
+
+  /** Reads only these bytes, which must lie within `bytes`, into a new buffer. */
+  async readUncached(start: number, length: number): Promise<Buffer> {
+    const bytes = Buffer.allocUnsafeSlow(length);
+    await readExactly(this.path, this.#handle, [bytes], start);
+    return bytes;
   }
 
   async #block(number: number): Promise<Buffer> {

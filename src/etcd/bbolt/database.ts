@@ -12,6 +12,7 @@ import {
   readHeader,
 } from './page.ts';
 import { PageSet } from './page-set.ts';
+import { LOOK_AHEAD_PAGES, readIfScattered } from './scattered-pages.ts';
 import type { TreePages } from './tree-pages.ts';
 
 /**
@@ -43,6 +44,8 @@ interface Frame {
   readonly bounds: KeyBounds;
   /** Number of children visited so far. */
   visited: number;
+  /** The children that have been read ahead, by ID, which last until `visited` reaches `end`. */
+  ahead?: { readonly pages: ReadonlyMap<number, Buffer>; readonly end: number };
 }
 
 /**
@@ -50,7 +53,8 @@ interface Frame {
  * validated in full before it is used, and a traversal fails if it reaches the same page twice.
  * Methods throw SNAPSHOT_DAMAGED for invalid data and SNAPSHOT_READ for I/O errors.
  *
- * Memory use is the file's block cache, one page per tree level, and one bit per page of the file.
+ * Memory use is the file's block cache, a page and some of its children per tree level, and one bit
+ * per page of the file.
  */
 export class Database {
   readonly file: BlockFile;
@@ -151,7 +155,8 @@ export class Database {
         continue;
       }
       const { page } = frame;
-      const index = direction === 'ascending' ? frame.visited : page.count - 1 - frame.visited;
+      if (frame.visited === (frame.ahead?.end ?? 0)) await this.#readAhead(frame, direction);
+      const index = childIndex(page, frame.visited, direction);
       frame.visited += 1;
       bounds = {
         min: page.key(index),
@@ -159,7 +164,9 @@ export class Database {
       };
       const id = page.child(index);
       // Most pages are cached, and an await for each would cost more than reading it.
-      next = this.#cachedPage(id, bounds, seen) ?? (await this.#readPage(id, bounds, seen));
+      next =
+        this.#cachedPage(id, bounds, seen, frame.ahead?.pages.get(id)) ??
+        (await this.#readPage(id, bounds, seen));
     }
   }
 
@@ -198,14 +205,22 @@ export class Database {
       throw this.#damaged(id, 'the freelist overlaps a page that is in use');
   }
 
-  /** Returns the page if it lies entirely within one cached block. */
-  #cachedPage(id: number, bounds: KeyBounds, seen: PageSet): Page | undefined {
+  async #readAhead(frame: Frame, direction: Direction): Promise<void> {
+    const { page, visited } = frame;
+    const end = Math.min(page.count, visited + LOOK_AHEAD_PAGES);
+    const ids: number[] = [];
+    for (let i = visited; i < end; i += 1) ids.push(page.child(childIndex(page, i, direction)));
+    frame.ahead = { pages: await readIfScattered(this.file, this.meta, ids), end };
+  }
+
+  /** Returns the page if it has been read ahead, or lies entirely within one cached block. */
+  #cachedPage(id: number, bounds: KeyBounds, seen: PageSet, ahead?: Buffer): Page | undefined {
     const { pageSize, highWater } = this.meta;
     if (id < 2 || id >= highWater) return undefined;
-    const head = this.file.cached(id * pageSize, PAGE_HEADER_BYTES);
+    const head = ahead ?? this.file.cached(id * pageSize, pageSize);
     if (head === undefined) return undefined;
     const size = (head.readUInt32LE(12) + 1) * pageSize;
-    const bytes = this.file.cached(id * pageSize, size);
+    const bytes = size === head.length ? head : this.file.cached(id * pageSize, size);
     if (bytes === undefined) return undefined;
     this.#markVisited(id, head, seen);
     return Page.check(this.file.path, id, bytes, bounds);
@@ -247,4 +262,8 @@ export class Database {
   #damaged(page: number, text: string): Error {
     return snapshotDamaged(this.file.path, page, text);
   }
+}
+
+function childIndex(branch: Page, visited: number, direction: Direction): number {
+  return direction === 'ascending' ? visited : branch.count - 1 - visited;
 }

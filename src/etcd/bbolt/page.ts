@@ -97,6 +97,12 @@ export class Page {
     return this.#bytes.subarray(start, start + this.valueSize(index));
   }
 
+  /** Like `key(index).compare(other)`, without allocating. */
+  compareKey(index: number, other: Buffer): number {
+    const start = this.keyStart(index);
+    return compare(this.#bytes, start, start + this.keySize(index), other, 0, other.length);
+  }
+
   isBucket(index: number): boolean {
     return this.#bytes.readUInt32LE(elementAt(index)) === BUCKET_FLAG;
   }
@@ -154,37 +160,35 @@ export class Page {
     for (let i = 0; i < count; i += 1) {
       const nextStart = this.keyStart(i);
       const nextEnd = nextStart + this.keySize(i);
-      if (i > 0 && !sortsBefore(bytes, start, end, nextStart, nextEnd)) {
+      if (i > 0 && compare(bytes, start, end, bytes, nextStart, nextEnd) >= 0) {
         return `key ${i} is not greater than the previous key`;
       }
       [start, end] = [nextStart, nextEnd];
     }
-    if (min !== undefined && this.key(0).compare(min) < 0)
+    if (min !== undefined && this.compareKey(0, min) < 0)
       return 'a key is below the lower bound set by the parent branch';
-    if (max !== undefined && bytes.compare(max, 0, max.length, start, end) >= 0) {
+    if (max !== undefined && this.compareKey(count - 1, max) >= 0) {
       return 'a key belongs in a later page';
     }
     return undefined;
   }
 }
 
-/**
- * True if the first byte range sorts before the second. Keys are short, so this loop is cheaper
- * than calling Buffer.compare.
- */
-function sortsBefore(
-  bytes: Buffer,
-  start: number,
-  end: number,
-  next: number,
-  nextEnd: number,
-): boolean {
-  const common = Math.min(end - start, nextEnd - next);
+/** Orders two byte ranges. Keys are short, so this loop is cheaper than calling Buffer.compare. */
+function compare(
+  a: Buffer,
+  aStart: number,
+  aEnd: number,
+  b: Buffer,
+  bStart: number,
+  bEnd: number,
+): number {
+  const common = Math.min(aEnd - aStart, bEnd - bStart);
   for (let i = 0; i < common; i += 1) {
-    const difference = (bytes[start + i] as number) - (bytes[next + i] as number);
-    if (difference !== 0) return difference < 0;
+    const difference = (a[aStart + i] as number) - (b[bStart + i] as number);
+    if (difference !== 0) return difference;
   }
-  return end - start < nextEnd - next;
+  return aEnd - aStart - (bEnd - bStart);
 }
 
 function elementAt(index: number): number {

@@ -58,7 +58,7 @@ export class TreePages {
     this.#end = Math.max(this.#end, page.id + span);
     if (page.isLeaf) this.#leafDepth ??= depth;
     this.#isRegular &&=
-      (min === undefined || min.equals(page.key(0))) &&
+      (min === undefined || page.compareKey(0, min) === 0) &&
       (page.isLeaf ? depth === this.#leafDepth && !hasBuckets(page) : page.count > 1);
   }
 

@@ -2,7 +2,7 @@
 
 import { readFileSync, statSync } from 'node:fs';
 import { buffer } from 'node:stream/consumers';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { verifyAndSync } from '../../../src/download/verified-snapshot.ts';
 import { readDatabase } from '../../../src/etcd/bbolt/patched-database.ts';
@@ -102,6 +102,25 @@ test.each([
     expect([rowsAsText(after), after.leases]).toEqual([rowsAsText(before), before.leases]);
     expect(sent.includes(SECRET)).toBe(false);
   }
+});
+
+test('a file is verified and patched beyond 2, 4 and 8 GiB', async () => {
+  using folder = new Folder();
+  const image = new Image();
+  const leaves = [2, 3, 4, 5].map(main => {
+    image.allocate(2 ** 31 / image.pageSize);
+    return leaf(image, main);
+  });
+  etcdBuckets(image, { key: bucketValue(image.branch(leaves)) });
+  const file = image.writeSparse(folder.path('large.db'));
+  const [before, snapshot] = [await readAll(file), await verifyAndSync(file, logger)];
+  // The file's holes stand for keys.
+  vi.spyOn(snapshot.keyPages ?? expect.fail(), 'density', 'get').mockReturnValue(1);
+  await relabel(snapshot, IDENTITY, new AbortController().signal);
+  const after = await readAll(file);
+  expect(after.meta.bytes).toBeGreaterThan(2 ** 33);
+  expect(after.meta).toMatchObject({ ...IDENTITY.position, revision: 5 });
+  expect(rowsAsText(after)).toEqual(rowsAsText(before));
 });
 
 test('a download with a wrong hash or a damaged page does not become a base', async () => {

@@ -1,3 +1,5 @@
+import { closeSync, ftruncateSync, openSync, writeSync } from 'node:fs';
+
 /*
  * Builds bbolt files from the format's description, independently of the code under test. Every
  * field that a malformed file could get wrong can be overridden.
@@ -191,20 +193,36 @@ export class Image {
     this.root = this.leaf(elements);
   }
 
-  /** Returns the file's bytes. Both meta pages point to the same root. */
   build(): Buffer {
-    const highWater = Math.max(this.#next, 4);
-    const file = Buffer.alloc(highWater * this.pageSize);
-    for (const [id, page] of this.#pages) page.copy(file, id * this.pageSize);
+    const file = Buffer.alloc(this.#highWater * this.pageSize);
+    for (const [id, page] of this.#allPages()) page.copy(file, id * this.pageSize);
+    return file;
+  }
+
+  /** Writes a file whose unused pages take no space, and returns its path. */
+  writeSparse(path: string): string {
+    const file = openSync(path, 'w');
+    ftruncateSync(file, this.#highWater * this.pageSize);
+    for (const [id, page] of this.#allPages())
+      writeSync(file, page, 0, page.length, id * this.pageSize);
+    closeSync(file);
+    return path;
+  }
+
+  get #highWater(): number {
+    return Math.max(this.#next, 4);
+  }
+
+  /** Both meta pages point to the same root. */
+  #allPages(): (readonly [id: number, page: Buffer])[] {
     const meta: MetaFields = {
       pageSize: this.pageSize,
       root: BigInt(this.root),
-      highWater: BigInt(highWater),
+      highWater: BigInt(this.#highWater),
       transaction: 7n,
       ...this.meta,
     };
-    metaPage(0, { ...meta, transaction: meta.transaction - 1n }).copy(file, 0);
-    metaPage(1, meta).copy(file, this.pageSize);
-    return file;
+    const older = { ...meta, transaction: meta.transaction - 1n };
+    return [...this.#pages, [0, metaPage(0, older)], [1, metaPage(1, meta)]];
   }
 }
