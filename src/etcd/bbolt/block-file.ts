@@ -4,8 +4,13 @@ import { readFailed, snapshotDamaged } from './errors.ts';
 /** A multiple of every page size, so that a page without overflow never spans two blocks. */
 export const BLOCK_BYTES = 64 * 1024;
 const CACHED_BLOCKS = 256;
-/** Number of blocks read at once during sequential access, in either direction. */
-const READ_AHEAD = 16;
+/** Each read that continues another, in either direction, is larger by this factor. */
+const READ_AHEAD = { factor: 4, maxBlocks: 64 };
+/** A scan of leaves is interrupted by the reads of their branches, so several are remembered. */
+const RECENT_READS = 8;
+const MAX_CACHED_RANGE_BYTES = 1024 * 1024;
+
+type BlockRange = readonly [first: number, end: number];
 
 /**
  * Reads a file through an LRU cache of blocks, up to 16 MiB. Block buffers are never reused, so a
@@ -17,9 +22,7 @@ export class BlockFile {
   readonly bytes: number;
   readonly #handle: FileHandle;
   readonly #blocks = new Map<number, Buffer>();
-  /** The blocks directly after and before the range that was read last. */
-  #nextBlock = -1;
-  #previousBlock = -1;
+  #recentReads: readonly BlockRange[] = [];
 
   constructor(path: string, handle: FileHandle, bytes: number) {
     this.path = path;
@@ -44,7 +47,7 @@ export class BlockFile {
     if (start + length > this.bytes) {
       throw snapshotDamaged(this.path, undefined, `the file ends before byte ${start + length}`);
     }
-    if (length > READ_AHEAD * BLOCK_BYTES) return await this.readUncached(start, length);
+    if (length > MAX_CACHED_RANGE_BYTES) return await this.readUncached(start, length);
     // Most blocks have been read ahead, and copying them costs far less than another read.
     const parts: Buffer[] = [];
     for (let at = start - (start % BLOCK_BYTES); at < start + length; at += BLOCK_BYTES) {
@@ -73,18 +76,20 @@ export class BlockFile {
       const start = (first + i) * BLOCK_BYTES;
       return Buffer.allocUnsafeSlow(Math.min(BLOCK_BYTES, this.bytes - start));
     });
-    this.#previousBlock = first - 1;
-    this.#nextBlock = end;
+    this.#recentReads = [...this.#recentReads, [first, end] as const].slice(-RECENT_READS);
     await readExactly(this.path, this.#handle, read, first * BLOCK_BYTES);
     for (const [i, block] of read.entries()) this.#cache(first + i, block);
     return read[number - first] as Buffer;
   }
 
   /** Returns the range of blocks to read for this one, with read-ahead if access is sequential. */
-  #readRange(number: number): readonly [first: number, end: number] {
+  #readRange(number: number): BlockRange {
     const blocks = Math.ceil(this.bytes / BLOCK_BYTES);
-    if (number === this.#nextBlock) return [number, Math.min(number + READ_AHEAD, blocks)];
-    if (number === this.#previousBlock) return [Math.max(number - READ_AHEAD + 1, 0), number + 1];
+    for (const [first, end] of this.#recentReads) {
+      const count = Math.min(READ_AHEAD.factor * (end - first), READ_AHEAD.maxBlocks);
+      if (number === end) return [number, Math.min(number + count, blocks)];
+      if (number === first - 1) return [Math.max(first - count, 0), first];
+    }
     return [number, number + 1];
   }
 

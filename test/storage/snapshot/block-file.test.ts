@@ -71,6 +71,13 @@ describe('a block file', () => {
     expect(slow.reads).toBeLessThan(8);
   });
 
+  test('keeps reading ahead when reads elsewhere interrupt a scan', async () => {
+    const slow = new SlowFile(64, Number.MAX_SAFE_INTEGER);
+    const file = slow.blockFile();
+    for (const block of [0, 40, 1, 50, 5]) await file.read(block * BLOCK_BYTES, 1);
+    expect(file.cached(20 * BLOCK_BYTES, 1)).toBeDefined();
+  });
+
   test('reads each block once when the ranges span blocks', async () => {
     const slow = new SlowFile(64, Number.MAX_SAFE_INTEGER);
     const file = slow.blockFile();
