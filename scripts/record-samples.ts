@@ -30,6 +30,7 @@ import {
   failedOverWithPassive,
   failingBackWithWatches,
   interruptedFailback,
+  interruptedSkip,
   interruptedStandbyPromotion,
   interruptedSwitchover,
   interruptedUndo,
@@ -139,6 +140,15 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
     record: rehearsing,
   },
   'failback-uncompacted': { configuration: 'replica-switchover', record: failingBackWithWatches },
+  'skipping-by-snapshot': {
+    configuration: 'replica-switchover',
+    record: interruptedSkip('jump', 3_600),
+  },
+  'skipping-in-rounds': {
+    configuration: 'replica-switchover',
+    flags: ['--skip-compaction'],
+    record: interruptedSkip('isSkipping', 110),
+  },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;

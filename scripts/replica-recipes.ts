@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
+import { backdateOutage } from '../test/kit/outage.ts';
 import type { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 import { DATA, type Operation, type Sample } from '../test/upgrade/sample.ts';
@@ -26,6 +27,27 @@ export async function failedOver(sample: Sample): Promise<void> {
   const syncer = await replicate(sample);
   await failOver(sample);
   await stop(syncer);
+}
+
+/** Kills the failover after a busy source's outage, as soon as its record has the field. */
+export function interruptedSkip(field: 'jump' | 'isSkipping', outageSeconds: number): Recorder {
+  return async sample => {
+    await stop(await replicate(sample));
+    await sample.source.stop();
+    backdateOutage(sample.dataDir(), outageSeconds);
+    const syncer = await sample.run();
+    await syncer.until(({ replica }) => replica !== undefined);
+    const interrupt = new AbortController();
+    const args = ['promote', '--accept-loss', ...sample.operatorFlags()];
+    const command = sample.command(args, interrupt.signal);
+    const findField = (): string | undefined =>
+      readFileSync(join(sample.dataDir(), 'standby.json'), 'utf8').match(field)?.[0];
+    await waitForStep(findField, field);
+    await syncer.kill('SIGKILL');
+    interrupt.abort();
+    const { stderr } = await command;
+    assert(findField(), `the kill missed ${field}; record the sample again\n${stderr}`);
+  };
 }
 
 export function interruptedFailback(step: string): Recorder {

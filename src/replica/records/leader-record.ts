@@ -29,7 +29,13 @@ const FORMAT_WITH_OMISSIONS = 2;
  * because older releases check that field, and not the format, before they finish a promotion.
  */
 const FORMAT_OF_REHEARSAL = 3;
-const FORMATS: readonly unknown[] = [FORMAT, FORMAT_WITH_OMISSIONS, FORMAT_OF_REHEARSAL];
+/**
+ * Like format 3, for a record with `jump` or `isSkipping`. An older release would skip too little, or
+ * take a skipped revision for the last one that the source shares.
+ */
+const FORMAT_OF_LONG_SKIP = 4;
+const WITH_REWRITE_RULES: readonly unknown[] = [FORMAT_OF_REHEARSAL, FORMAT_OF_LONG_SKIP];
+const FORMATS: readonly unknown[] = [FORMAT, FORMAT_WITH_OMISSIONS, ...WITH_REWRITE_RULES];
 /** Stored queries that are longer than this in base64 are read as empty entries. */
 const MAX_QUERY_CHARS = 256;
 /** InternalRaftRequest: 1012 authenticate. */
@@ -178,7 +184,7 @@ export async function dropPromotion(path: string): Promise<void> {
 async function readJson(path: string): Promise<Record<string, unknown> | undefined> {
   try {
     const json = parseJson(await readWithoutLongQueries(path));
-    return json?.format === FORMAT_OF_REHEARSAL ? { ...json, rules: json.rewriteRules } : json;
+    return WITH_REWRITE_RULES.includes(json?.format) ? { ...json, rules: json?.rewriteRules } : json;
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return undefined;
     throw dataDirError(path, error);
@@ -242,7 +248,9 @@ export async function writeRecord(
   }
 }
 
-function headerOf({ places, rehearsalMs }: LeaderRecord): object {
+function headerOf({ places, rehearsalMs, jump, isSkipping }: LeaderRecord): object {
+  if (jump !== undefined || isSkipping)
+    return { format: FORMAT_OF_LONG_SKIP, rewriteRules: REWRITE_RULES_VERSION };
   if (rehearsalMs !== undefined)
     return { format: FORMAT_OF_REHEARSAL, rewriteRules: REWRITE_RULES_VERSION };
   const format = places && new LogMap(places).omitsEntries ? FORMAT_WITH_OMISSIONS : FORMAT;

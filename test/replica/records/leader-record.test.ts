@@ -118,3 +118,14 @@ test.each([
     expect(await readRecord(path, of)).toEqual(record);
   },
 );
+
+test.each([{ jump: 7e6 }, { isSkipping: true }, { jump: 7e6, rehearsalMs: 1 }])(
+  'a record with %j lacks the field that would let an older release resume it',
+  async fields => {
+    const record = { ...recordWith(), ended: 20, owed: 100_000, ...fields };
+    await writeRecord(path, of, record);
+    const { format, rules } = JSON.parse(readFileSync(path, 'utf8'));
+    expect([format, rules]).toEqual([4, undefined]);
+    expect(await readRecord(path, of)).toEqual(record);
+  },
+);
