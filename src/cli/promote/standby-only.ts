@@ -24,7 +24,7 @@ import { statusToReport } from './report.ts';
 const PRINT_MS = 50;
 
 /** A promotion that needs neither a running etcd-syncer nor its data. */
-interface StandalonePromotion extends Pick<Promotion, 'status' | 'mirror' | 'cancel'> {
+interface StandalonePromotion extends Pick<Promotion, 'status' | 'mirror' | 'skipEffect' | 'cancel'> {
   /** Reports a refusal or failure in `status.error`, or rejects if there is no status to show. */
   run(signal: AbortSignal): Promise<void>;
 }
@@ -53,7 +53,8 @@ export function fromStandby(
       const status = await run(promotion, signal).finally(() => clearInterval(timer));
       printer.show(status);
       const clients = await findClients(context, status, signal);
-      const named = withRestarts(status, { request, mirror: promotion.mirror }, clients);
+      const { mirror, skipEffect } = promotion;
+      const named = withRestarts(status, { request, mirror, skipEffect }, clients);
       const warnings = named.warnings.map(warning => ({
         ...warning,
         text: completeEtcdctl(warning.text, context.config, false),

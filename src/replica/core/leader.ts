@@ -10,7 +10,7 @@ import { InjectionQueue, withinLimits } from './injections.ts';
 import { LogMap } from './log-map.ts';
 import { PendingReads } from './pending-reads.ts';
 import type { Progress } from './progress.ts';
-import { type KeptWatches, type PendingSkip, PromotionState } from './promotion-state.ts';
+import { type KeptWatches, type PendingSkip, PromotionState, type SkipProgress } from './promotion-state.ts';
 import { afterReset } from './skip-revisions.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
 import type {
@@ -234,29 +234,8 @@ export class Leader {
     return this.#promotion.ending;
   }
 
-  /**
-   * The number of revisions that a failover must still use up with dummy writes, so that the
-   * standby does not reuse revisions that the lost source may have issued.
-   */
-  get revisionsToSkip(): number {
-    return this.#promotion.owed;
-  }
-
-  /** See `PromotionRecord`. */
-  get skip(): Readonly<Pick<PromotionState, 'owed' | 'jump' | 'isSkipping' | 'keepsHistory'>> {
+  get skip(): SkipProgress {
     return this.#promotion;
-  }
-
-  get keepsHistory(): boolean {
-    return this.#promotion.keepsHistory;
-  }
-
-  /**
-   * True if a failover may have lost writes that the standby's watchers have to find out about, and
-   * `decideReset` has not taken effect yet. The "reset" cancels their watches.
-   */
-  get isResetDue(): boolean {
-    return this.#promotion.isResetDue;
   }
 
   /**

@@ -12,6 +12,14 @@ export interface PendingSkip {
   readonly jump: number;
 }
 
+export interface SkipProgress extends PendingSkip {
+  readonly isSkipping: boolean;
+  readonly keepsHistory: boolean;
+  readonly isResetDue: boolean;
+  /** True if the failover has continued without the snapshot that `jump` needs. */
+  readonly hasMissedJump: boolean;
+}
+
 /**
  * The progress of a promotion in replica mode, stored on disk under these field names as part of
  * the leader's record (../records/leader-record.ts).
@@ -58,7 +66,7 @@ export function endingIn({ ended, rehearsalMs }: PromotionRecord): Ending | unde
  * watches (the "reset"). The leader marks a step as done in the same record that holds its entries,
  * so a crash cannot separate the two. `PromotionRecord` explains the fields.
  */
-export class PromotionState {
+export class PromotionState implements SkipProgress {
   ended: number | undefined;
   owed: number;
   isSkipping: boolean;
@@ -88,6 +96,10 @@ export class PromotionState {
   /** True while a failover has yet to skip revisions or to cancel watches. */
   get hasStepsLeft(): boolean {
     return this.owed > 0 || this.isResetDue;
+  }
+
+  get hasMissedJump(): boolean {
+    return this.jump > 0 && !this.hasStepsLeft && this.resetIndex === undefined;
   }
 
   requestEnd(owed: number, kept: KeptWatches, ending: Ending, jump: number): void {

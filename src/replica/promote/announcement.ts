@@ -93,7 +93,8 @@ export class Announcement {
   }
 
   get #mayMislead(): boolean {
-    return this.#isMarked || this.#session.watchReset.failure !== undefined;
+    const { watchReset, node } = this.#session;
+    return this.#isMarked || watchReset.outcome.failure !== undefined || node.leader.skip.hasMissedJump;
   }
 
   #raise(epoch: number): void {

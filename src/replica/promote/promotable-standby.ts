@@ -39,6 +39,7 @@ import { markStandbyPromoted } from '../records/end-markers.ts';
 import { type PromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
+import type { ResetOutcome } from '../seeding/watch-reset.ts';
 import { CLIENT_WRITES, type DirectWrite, isClientWrite } from '../session/direct-writes.ts';
 import type { SkipRound, TransferOptions } from '../session/leader-steps.ts';
 import type { ReplicaSession } from '../session/session.ts';
@@ -183,7 +184,7 @@ export class PromotableStandby implements Promotable {
   }
 
   get keepsHistory(): boolean {
-    return this.#session.node.leader.keepsHistory;
+    return this.#session.node.leader.skip.keepsHistory;
   }
 
   get undoNotes(): readonly string[] | undefined {
@@ -199,8 +200,10 @@ export class PromotableStandby implements Promotable {
     return this.#hasMarked;
   }
 
-  get watchResetFailure(): string | undefined {
-    return this.#session.watchReset.failure;
+  get resetOutcome(): ResetOutcome {
+    const { watchReset: { outcome }, node } = this.#session;
+    const hasFailedEarlier = node.leader.skip.hasMissedJump && outcome.failure === undefined;
+    return hasFailedEarlier ? { failure: 'an earlier process has logged the reason' } : outcome;
   }
 
   get jump(): number {
@@ -334,6 +337,18 @@ export class PromotableStandby implements Promotable {
     this.#session.node.releaseWrites();
   }
 
+  async planSkip(options: SkipOptions, signal: AbortSignal): Promise<SkipPlan> {
+    const { readiness } = this.#session;
+    const lost = await this.#lostRevisions();
+    const plan = planSkip(lost, options, readiness.figures);
+    if (plan.written >= lost || readiness.figures.quotaBytes !== undefined) return plan;
+    await readiness.recheck('majority', withTimeout(signal, SIZE_TIMEOUT_MS)).catch(error => {
+      signal.throwIfAborted();
+      this.#context.logger.warn({ reason: errorText(error) }, "could not read the standby's size");
+    });
+    return planSkip(lost, options, readiness.figures);
+  }
+
   async endReplication(
     isSourceLost: boolean,
     signal: AbortSignal,
@@ -345,7 +360,7 @@ export class PromotableStandby implements Promotable {
     const kept = skipCompaction ? 'all' : keepWatches ? 'open' : 'none';
     // No failback follows a rehearsal, so it needs no allowance for the old source's watchers.
     const options = rehearsal ? { keepWatches: kept !== 'none' } : { keepWatches, skipCompaction };
-    const plan = isSourceLost ? await this.#planSkip(options, signal) : undefined;
+    const plan = isSourceLost ? await this.planSkip(options, signal) : undefined;
     if (plan !== undefined && (kept !== 'none' || plan.excess > 0))
       await this.#announcement.markMisleading();
     await this.#session.node.promotion.end(
@@ -466,18 +481,6 @@ export class PromotableStandby implements Promotable {
         uncommittedEntries: this.#countUncommitted(stored),
       }));
     node.committed(log.lastIndex);
-  }
-
-  async #planSkip(options: SkipOptions, signal: AbortSignal): Promise<SkipPlan> {
-    const { readiness } = this.#session;
-    const lost = await this.#lostRevisions();
-    const plan = planSkip(lost, options, readiness.figures);
-    if (plan.written >= lost || readiness.figures.quotaBytes !== undefined) return plan;
-    await readiness.recheck('majority', withTimeout(signal, SIZE_TIMEOUT_MS)).catch(error => {
-      signal.throwIfAborted();
-      this.#context.logger.warn({ reason: errorText(error) }, "could not read the standby's size");
-    });
-    return planSkip(lost, options, readiness.figures);
   }
 
   /** Uses the stored figures where this session has measured none. */

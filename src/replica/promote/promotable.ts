@@ -1,9 +1,10 @@
 import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
-import type { SkipPlan } from '../../server/promotion/skip-plan.ts';
+import type { SkipOptions, SkipPlan } from '../../server/promotion/skip-plan.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import type { Ending } from '../core/ending.ts';
 import type { Problem } from '../core/readiness.ts';
+import type { ResetOutcome } from '../seeding/watch-reset.ts';
 import type { DirectWrite } from '../session/direct-writes.ts';
 import type { PromotedCluster } from './promoted-leases.ts';
 
@@ -71,8 +72,7 @@ export interface Promotable {
   readonly followsRehearsal: boolean;
   /** Warnings about how that data was discarded. */
   readonly undoNotes?: readonly string[] | undefined;
-  /** Why the watches that were open at the standby could not be cancelled during a failover. */
-  readonly watchResetFailure: string | undefined;
+  readonly resetOutcome: ResetOutcome;
   /** See `PromotionRecord`. */
   readonly jump: number;
   /** The result of the latest readiness check. */
@@ -117,6 +117,8 @@ export interface Promotable {
   holdWrites(): void;
   /** Also gives up a rehearsal's base. */
   releaseWrites(): void;
+  /** Returns what a failover would skip now. */
+  planSkip(options: SkipOptions, signal: AbortSignal): Promise<SkipPlan>;
   /**
    * @param isSourceLost true if the source may have issued revisions that were never replicated.
    *   They will be skipped, and the plan is returned.

@@ -5,7 +5,7 @@ import { withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
-import type { SkipPlan } from '../../server/promotion/skip-plan.ts';
+import { COST_OF_JUMP, type SkipEffect, type SkipPlan } from '../../server/promotion/skip-plan.ts';
 import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import type {
   PromotionIssue,
@@ -15,7 +15,7 @@ import type {
 import type { Phase } from '../../server/status/fields/phase.ts';
 import { describeProblem } from '../core/readiness.ts';
 import type { ReplicaPromotionStep } from '../core/steps.ts';
-import { warnAfterReset } from '../seeding/watch-reset.ts';
+import { effectOfJump, type ResetPlan, warnOfReset } from '../seeding/watch-reset.ts';
 import { Drain } from './drain.ts';
 import { FAILOVER_BLOCKERS } from './failover-blocker.ts';
 import type { Promotable } from './promotable.ts';
@@ -118,6 +118,16 @@ export class ReplicaPromotion implements Promotion {
     return hasEndedReplication ? keepsHistory : this.request.skipCompaction === true;
   }
 
+  get skipEffect(): SkipEffect | undefined {
+    if (this.#skipPlan?.excess) return 'falls-short';
+    return effectOfJump(this.#resetPlan, this.#options.standby.resetOutcome);
+  }
+
+  get #resetPlan(): ResetPlan {
+    const jump = this.request.dryRun ? (this.#skipPlan?.jump ?? 0) : this.#options.standby.jump;
+    return { jump, keepsHistory: this.keepsHistory };
+  }
+
   /** The phase to show in the status; undefined to show the phase of replication. */
   get phase(): Phase | undefined {
     if (this.#step === 'refused' || this.request.dryRun) return undefined;
@@ -170,9 +180,10 @@ export class ReplicaPromotion implements Promotion {
 
   get #warnings(): readonly PromotionIssue[] {
     const { written = 0, excess = 0 } = this.#skipPlan ?? {};
-    const { watchResetFailure, jump, undoNotes = [] } = this.#options.standby;
+    const { resetOutcome, undoNotes = [] } = this.#options.standby;
+    const { jump, keepsHistory } = this.#resetPlan;
     const skipped = written + jump;
-    const [{ keepsHistory }, { rehearsal }] = [this, this.request];
+    const { rehearsal, dryRun } = this.request;
     const mayLose = !(rehearsal || (this.#drain.isSourceReachable && !this.#drain.hasDirectWrites));
     const texts = [
       this.#drain.hasDirectWrites &&
@@ -180,8 +191,9 @@ export class ReplicaPromotion implements Promotion {
       (this.#missedWrites ?? 0) > 0 &&
         `the source accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby, so restart the clients that have seen their revisions`,
       excess > 0 &&
-        `only ${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
-      warnAfterReset({ jump, keepsHistory }, watchResetFailure),
+        `only ${formatCount(skipped)} revisions ${dryRun ? 'would be' : 'were'} skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
+      dryRun && jump > 0 && `${formatCount(skipped)} revisions would be skipped with a snapshot. ${COST_OF_JUMP}`,
+      warnOfReset(this.#resetPlan, resetOutcome),
       keepsHistory && this.#step !== 'refused' && mayLose && MAY_KEEP_LOST_WRITES,
       keepsHistory && this.#endsRehearsal && RESTART_AFTER_FAILOVER,
       skipped > 0 &&
@@ -231,7 +243,10 @@ export class ReplicaPromotion implements Promotion {
           // Keep this abortable: a real promotion cancels the dry run, and must not wait for the
           // members to read all their keys.
           const read = (): Promise<number> => orAborted(standby.standbyRevision(signal), signal);
-          if (!this.#drain.isSourceReachable) await this.#readRevision(read);
+          if (!this.#drain.isSourceReachable) {
+            await this.#readRevision(read);
+            if (!this.request.rehearsal) this.#skipPlan = await standby.planSkip(this.request, signal);
+          }
           await this.#checkAlarm(signal);
           this.#extraWarnings.push(...(await compactionWarnings));
           this.#step = 'done';

@@ -3,10 +3,11 @@ import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import { startTask } from '../../base/tasks.ts';
 import { type TemporaryFolder, temporaryFolder } from '../../base/util/temporary-folder.ts';
+import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
-import { MAX_JUMP, maxWrittenBump, planStandbyOnlySkip } from '../../server/promotion/skip-plan.ts';
+import { COST_OF_JUMP, MAX_JUMP, maxWrittenBump, planStandbyOnlySkip, type SkipEffect } from '../../server/promotion/skip-plan.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { peerHeaders } from '../../transport/peer-http.ts';
 import { PEER_VERSION } from '../../transport/post-message.ts';
@@ -31,10 +32,16 @@ import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote
 import { readRevisionAfter } from '../promote/standby-revision.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
-import { WatchReset, warnAfterReset } from '../seeding/watch-reset.ts';
+import { effectOfJump, type ResetOutcome, WatchReset, warnOfReset } from '../seeding/watch-reset.ts';
 import { Setback } from './attempts.ts';
 import type { InterimLeader } from './interim-leader.ts';
 import { namesOf, sourceIn, votersIn } from './members.ts';
+
+export interface StandbyOnlySkip {
+  readonly revisions: number;
+  readonly hasSnapshot: boolean;
+  readonly effect: SkipEffect | undefined;
+}
 
 export interface PreparationOptions {
   readonly leader: InterimLeader;
@@ -42,6 +49,8 @@ export interface PreparationOptions {
   readonly request: PromotionRequest;
   /** Called before each mark is proposed. The first one is the point of no return. */
   readonly onMark: (mark: StandbyOnlyMark) => void;
+  /** Called with what was really skipped. */
+  readonly onSkipped: (skip: StandbyOnlySkip) => void;
   readonly warn: (text: string) => void;
 }
 
@@ -110,7 +119,7 @@ export class StandbyPreparation {
   }
 
   async #skipAndReset(from: number, wasResetBegun: boolean): Promise<void> {
-    const { request, warn } = this.#options;
+    const { request, onSkipped, warn } = this.#options;
     const base = this.#commonRevision || from;
     const { written, jump } = planStandbyOnlySkip(base, request);
     let revision = await this.#writeKey([]);
@@ -123,14 +132,18 @@ export class StandbyPreparation {
       );
     const target = base + written + jump;
     const remaining = jump > 0 ? Math.max(0, target - revision) : 0;
-    const failure = await this.#resetWatches(wasResetBegun, remaining);
+    if (remaining > 0) this.#context.logger.warn(`skipping ${formatCount(remaining)} revisions with a snapshot. ${COST_OF_JUMP}`);
+    const outcome = await this.#resetWatches(wasResetBegun, remaining);
     // An explicit --bump-revision is reached even without the snapshot.
     const mayWrite =
       isWritable && request.bumpMargin && request.bumpMargin <= maxWrittenBump(request);
-    const writesRest = failure !== undefined && remaining > 0 && mayWrite;
+    const writesRest = outcome.failure !== undefined && remaining > 0 && mayWrite;
     if (writesRest) await this.#writeSkips(revision, target);
     const plan = { jump: writesRest ? 0 : remaining, keepsHistory: this.#keepsHistory };
-    const warning = warnAfterReset(plan, failure);
+    const effect = effectOfJump(plan, outcome);
+    const isShort = effect === 'falls-short';
+    onSkipped({ revisions: (isShort ? revision : target) - base, hasSnapshot: plan.jump > 0 && !isShort, effect });
+    const warning = warnOfReset(plan, outcome);
     if (warning !== undefined) warn(warning);
   }
 
@@ -188,12 +201,8 @@ export class StandbyPreparation {
     }
   }
 
-  /**
-   * Returns the reason if a snapshot was needed and could not be saved.
-   *
-   * @param wasBegun true if an earlier attempt may have sent its snapshot
-   */
-  async #resetWatches(wasBegun: boolean, jump: number): Promise<string | undefined> {
+  /** @param wasBegun true if an earlier attempt may have sent its snapshot */
+  async #resetWatches(wasBegun: boolean, jump: number): Promise<ResetOutcome> {
     const { warn } = this.#options;
     const { channel, followers } = this.#leader;
     // A member that alone has installed that snapshot can only rejoin through a later one.
@@ -202,8 +211,9 @@ export class StandbyPreparation {
     // So may that of an instance's promotion, but its mark does not tell.
     const isAdvised = this.#commonRevision === 0 && absent.length > 0;
     const mustOvertake = isRequired || isAdvised;
-    if (this.#keepsWatches && jump === 0 && !mustOvertake) return undefined;
-    const { isSent, failure } = await this.#sendSnapshot(mustOvertake ? MAX_JUMP : jump);
+    if (this.#keepsWatches && jump === 0 && !mustOvertake) return {};
+    const outcome = await this.#sendSnapshot(mustOvertake ? MAX_JUMP : jump);
+    const { isSent, failure } = outcome;
     this.#hasLeftWatches = failure !== undefined;
     if (isRequired && !isSent) {
       const text = `an interrupted attempt may have sent a snapshot to ${namesOf(absent)}, and no newer one could be made (${failure ?? 'it has just returned'}): start that member or fix the cause, and run the same command again`;
@@ -217,11 +227,11 @@ export class StandbyPreparation {
       warn(
         `an interrupted promotion may have sent a snapshot to ${namesOf(absent)}: replace that member instead of starting it`,
       );
-    return failure;
+    return outcome;
   }
 
   /** Sends none if no member has a watch, and `jump` is 0. */
-  async #sendSnapshot(jump: number): Promise<{ isSent: boolean; failure: string | undefined }> {
+  async #sendSnapshot(jump: number): Promise<ResetOutcome & { isSent: boolean }> {
     const leader = this.#leader;
     await using folder = await createSnapshotFolder(this.#context.config).catch(error => ({
       failure: errorText(error),
@@ -234,7 +244,7 @@ export class StandbyPreparation {
       await leader.restartLog(this.#encodeMark('resetting'), jump, (to, at, members) =>
         reset.send(to, at, leader.term, members),
       );
-    return { isSent, failure: reset.failure };
+    return { isSent, ...reset.outcome };
   }
 
   #createReset(dir: string, jump: number): WatchReset {

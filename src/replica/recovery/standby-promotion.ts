@@ -10,10 +10,12 @@ import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import {
+  COST_OF_JUMP,
   MAX_JUMP,
   MIN_SKIPPED_REVISIONS,
   maxWrittenBump,
   planStandbyOnlySkip,
+  type SkipEffect,
 } from '../../server/promotion/skip-plan.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
@@ -37,12 +39,13 @@ import { detectKubernetesOffline, warnIfClosed } from '../promote/primary-entry.
 import { PromotedLeases } from '../promote/promoted-leases.ts';
 import { checkStandbyCompaction } from '../promote/standby-compaction.ts';
 import type { RehearsalKey } from '../records/promotion-key.ts';
+import { effectOfJump } from '../seeding/watch-reset.ts';
 import { repeatAfterSetbacks, Setback } from './attempts.ts';
 import { Channel, hearLastTerms } from './channel.ts';
 import { InterimLeader } from './interim-leader.ts';
 import { isMajority, namesOf, sourceIn, withPlannedMembers } from './members.ts';
 import { OwnData } from './own-data.ts';
-import { createSnapshotFolder, StandbyPreparation } from './prepare-standby.ts';
+import { createSnapshotFolder, type StandbyOnlySkip, StandbyPreparation } from './prepare-standby.ts';
 import { confirmedSource, notStandby, served } from './refusals.ts';
 import { removeVirtualMembers, type Successor } from './remove-virtual.ts';
 import { deferToOwnService, warnOfRunningInstance } from './running-instance.ts';
@@ -91,7 +94,7 @@ export class ReplicaStandbyPromotion {
   #isReleasing = false;
   /** False once this process is known to have written an open primary record. */
   #mayBeClosed = true;
-  #skipsRevisions = false;
+  #skip: StandbyOnlySkip | undefined;
   #compaction: Promise<readonly string[]> | undefined;
   #surprisedMs: number | undefined;
   #ledSinceMs: number | undefined;
@@ -126,7 +129,7 @@ export class ReplicaStandbyPromotion {
       client_urls: this.#survey?.real.flatMap(({ clientUrls }) => clientUrls),
       ready: true,
       hindrances: [],
-      warnings: [...this.#describeSkip(revision), ...this.#warnings]
+      warnings: [...this.#describeSkip(), ...this.#warnings]
         .concat(this.#alternative ?? [])
         .map(text => ({ text })),
       source_answers: false,
@@ -138,6 +141,10 @@ export class ReplicaStandbyPromotion {
       ...this.#outcome,
     };
     return this.#leases?.addTo(status) ?? status;
+  }
+
+  get skipEffect(): SkipEffect | undefined {
+    return this.#skip?.effect;
   }
 
   /** Returns false from the point of no return. */
@@ -214,7 +221,6 @@ export class ReplicaStandbyPromotion {
       this.#warnings.add(MAY_KEEP_LOST_WRITES);
     }
     this.#warnOfUnknowns(survey);
-    if (this.#request.dryRun) await this.#checkSnapshotFolder();
     if (this.#request.dryRun) return await this.#inspect(survey, signal);
     const successor = await this.#prepare(survey, clientPorts, signal);
     if (successor !== undefined) this.#beginGrace();
@@ -251,6 +257,11 @@ export class ReplicaStandbyPromotion {
     await this.#requireStandbyLog(survey, signal);
     const { values } = await settle(responding.map(member => ports.revisionAt(member, signal)));
     this.#revision = Math.max(0, ...values);
+    const base = this.#mark?.commonRevision || this.#revision;
+    const { written, jump } = planStandbyOnlySkip(base, this.#request);
+    const effect = effectOfJump({ jump, keepsHistory: this.#request.skipCompaction === true }, {});
+    this.#skip = { revisions: written + jump, hasSnapshot: jump > 0, effect };
+    if (jump > 0 || !this.#keepsWatches) await this.#checkSnapshotFolder();
   }
 
   async #requireStandbyLog(survey: Survey, signal: AbortSignal): Promise<void> {
@@ -292,6 +303,9 @@ export class ReplicaStandbyPromotion {
         this.#hasPrepared = mark.step === 'releasing';
         this.#step = 'raising the revision';
         logger.info({ step: mark.step }, 'recording the promotion at the standby');
+      },
+      onSkipped: skip => {
+        this.#skip = skip;
       },
       warn: text => this.#warnings.add(text),
     });
@@ -415,27 +429,25 @@ export class ReplicaStandbyPromotion {
   }
 
   async #checkSnapshotFolder(): Promise<void> {
-    if (this.#keepsWatches) return;
     try {
       await using _ = await createSnapshotFolder(this.#context.config);
     } catch (error) {
       this.#warnings.add(
-        `the standby's watches cannot be cancelled without a writable folder (${errorText(error)}): set TMPDIR or --data-dir`,
+        `the snapshot that cancels watches or skips revisions needs a writable folder (${errorText(error)}): set TMPDIR or --data-dir`,
       );
     }
   }
 
-  #describeSkip(revision: number): readonly string[] {
-    if (!this.#skipsRevisions || this.#step === 'refused') return [];
-    const { written, jump } = planStandbyOnlySkip(revision, this.#request);
-    return [
-      `the standby cannot tell how far behind it was, or whether the source still runs. ${formatCount(written + jump)} revisions are skipped${jump > 0 ? ' with a snapshot' : ''} (--bump-revision): if the source may have issued more, restart all clients that cache revisions`,
-    ];
+  #describeSkip(): readonly string[] {
+    if (this.#skip === undefined || this.#step === 'refused') return [];
+    const { revisions, hasSnapshot } = this.#skip;
+    const text = `the standby cannot tell how far behind it was, or whether the source still runs. ${formatCount(revisions)} revisions are skipped${hasSnapshot ? ' with a snapshot' : ''} (--bump-revision): if the source may have issued more, restart all clients that cache revisions`;
+    const cost = `the skip needs a snapshot. ${COST_OF_JUMP}: if the source stopped when replication did, pass --bump-revision=100000 instead`;
+    return hasSnapshot && this.#request.dryRun ? [text, cost] : [text];
   }
 
   #warnOfUnknowns({ real, responding, unstarted }: Survey): void {
     const silent = real.filter(member => !responding.includes(member));
-    this.#skipsRevisions = true;
     for (const text of suggestGrace(this.#request)) this.#warnings.add(text);
     if (unstarted !== undefined) this.#warnings.add(describeUnstarted(unstarted));
     if (silent.length > 0)

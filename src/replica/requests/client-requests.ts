@@ -219,8 +219,8 @@ export class ClientRequests {
       this.#pendingReads = [];
       // Cancelling a failover's watches may need a login, which starts with a linearizable read.
       // The source is gone by then, and the virtual members still rule out another leader.
-      const { isResetDue, revisionsToSkip, endedAt } = this.#leader;
-      const isFinal = isResetDue && revisionsToSkip === 0;
+      const { skip, endedAt } = this.#leader;
+      const isFinal = skip.isResetDue && skip.owed === 0;
       const index = isFinal ? endedAt : await source.readIndex(READ_INDEX_TIMEOUT_MS, signal);
       if (index === undefined) continue;
       for (const { member, context } of reads) {

@@ -11,7 +11,7 @@ import type { Context } from '../../config/context.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { CANCELS_IDLE_WATCHES } from '../../server/promotion/skip-plan.ts';
+import { CANCELS_IDLE_WATCHES, type SkipEffect } from '../../server/promotion/skip-plan.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { isOwnLearner } from '../cluster/standby-cluster.ts';
 import { afterReset, skippingKey } from '../core/skip-revisions.ts';
@@ -34,7 +34,7 @@ const STRAGGLER_MS = 10_000;
 const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 
 /** See `PromotionRecord`. */
-interface ResetPlan {
+export interface ResetPlan {
   readonly jump: number;
   readonly keepsHistory: boolean;
 }
@@ -52,12 +52,27 @@ export interface WatchResetOptions {
   readonly seenRevision?: (() => number | undefined) | undefined;
 }
 
-/** Returns a warning if the snapshot, or its failure, leaves clients in need of a restart. */
-export function warnAfterReset(
+/** Empty until the snapshot has been attempted. */
+export interface ResetOutcome {
+  /** Why a snapshot that was needed could not be saved. */
+  readonly failure?: string | undefined;
+  /** True if the standby has no watch, or was never compacted. */
+  readonly sparesIdleWatches?: boolean;
+}
+
+export function effectOfJump(
   { jump, keepsHistory }: ResetPlan,
-  failure: string | undefined,
-): string | undefined {
-  if (failure === undefined) return jump > 0 && keepsHistory ? CANCELS_IDLE_WATCHES : undefined;
+  { failure, sparesIdleWatches }: ResetOutcome,
+): SkipEffect | undefined {
+  if (jump === 0) return undefined;
+  if (failure !== undefined) return 'falls-short';
+  return keepsHistory && !sparesIdleWatches ? 'cancels-idle-watches' : undefined;
+}
+
+/** Returns a warning if the snapshot, or its failure, leaves clients in need of a restart. */
+export function warnOfReset(plan: ResetPlan, outcome: ResetOutcome): string | undefined {
+  const [{ jump }, { failure }] = [plan, outcome];
+  if (failure === undefined) return effectOfJump(plan, outcome) && CANCELS_IDLE_WATCHES;
   return jump > 0
     ? `could not save the snapshot that skips another ${formatCount(jump)} revisions (${failure}): restart all clients that watch or cache revisions, API servers first`
     : `could not cancel the watches that were open at the standby (${failure}), and they may have seen lost writes: restart the standby's clients, API servers first`;
@@ -78,6 +93,7 @@ export class WatchReset {
   readonly #context: Context;
   readonly #options: WatchResetOptions;
   #failure: string | undefined;
+  #sparesIdleWatches = false;
   #revision: number | undefined;
 
   constructor(context: Context, options: WatchResetOptions) {
@@ -85,9 +101,8 @@ export class WatchReset {
     this.#options = options;
   }
 
-  /** Why the open watches could not be cancelled; undefined if they were, or there were none. */
-  get failure(): string | undefined {
-    return this.#failure;
+  get outcome(): ResetOutcome {
+    return { failure: this.#failure, sparesIdleWatches: this.#sparesIdleWatches };
   }
 
   /** The standby's revision after the snapshot; undefined unless this process has sent one. */
@@ -98,7 +113,7 @@ export class WatchReset {
   /**
    * Saves a snapshot of the standby, unless no member has a watch and no jump is planned.
    * Returns true once it is on disk.
-   * A failure must not stop a failover, so it is only recorded in `failure`.
+   * A failure must not stop a failover, so it is only recorded in `outcome`.
    * @param index the standby's last entry: the compaction that ends the skipping of revisions
    *   (skip-revisions.ts). No write may follow it until the snapshot is installed, or the snapshot
    *   would undo that write.
@@ -112,9 +127,11 @@ export class WatchReset {
       using ports = new ClientPorts(this.#context, clientPorts);
       const byMember = await ports.find();
       const watchers = await this.#countAtEach(members, byMember, index, signal);
+      const hasNoWatches = watchers.every(count => count === 0);
+      this.#sparesIdleWatches = hasNoWatches;
       // Under a CORRUPT alarm, the members have rejected the entries that raise the revision. The
       // snapshot raises it anyway, so it is needed even without watches.
-      const isIdle = watchers.every(count => count === 0) && jump === 0;
+      const isIdle = hasNoWatches && jump === 0;
       if (isIdle && !(await hasCorruptAlarm(byMember.flat()).catch(() => false))) return false;
       const purpose = jump > 0 ? 'skip revisions' : 'cancel its open watches';
       logger.info({ watchers }, `saving a snapshot of the standby to ${purpose}`);
@@ -144,7 +161,8 @@ export class WatchReset {
   ): Promise<void> {
     const { file, sender, clusterVersion } = this.#options;
     await using snapshot = await SnapshotFile.open(file, 'known');
-    const { membership, revision } = snapshot.meta;
+    const { membership, revision, compactRevision } = snapshot.meta;
+    this.#sparesIdleWatches ||= compactRevision <= 0;
     const { jump, keepsHistory } = this.#options.plan();
     this.#revision = afterReset(Math.max(revision, this.#options.seenRevision?.() ?? 0), jump);
     const key = skippingKey(this.#context.config.checkpointPrefix);

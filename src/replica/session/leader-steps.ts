@@ -114,15 +114,15 @@ export class LeaderSteps {
     buildRound: (revision: number) => Promise<SkipRound>,
     signal: AbortSignal,
   ): Promise<void> {
-    if (this.#leader.revisionsToSkip === 0) return;
-    using task = startTask('skipping revisions', 'revisions', this.#leader.revisionsToSkip);
+    if (this.#leader.skip.owed === 0) return;
+    using task = startTask('skipping revisions', 'revisions', this.#leader.skip.owed);
     let first: number | undefined;
-    while (this.#leader.revisionsToSkip > 0 && !this.#host.isTransferringLeadership()) {
+    while (this.#leader.skip.owed > 0 && !this.#host.isTransferringLeadership()) {
       await this.#waitUntilCaughtUp(signal);
-      if (this.#leader.revisionsToSkip === 0) return;
+      if (this.#leader.skip.owed === 0) return;
       const revision = await readRevision();
       first ??= revision;
-      task.report(revision - first, revision - first + this.#leader.revisionsToSkip);
+      task.report(revision - first, revision - first + this.#leader.skip.owed);
       // Another instance may have skipped revisions meanwhile. If so, this entry cannot be committed.
       await this.#oncePerLeadership(
         () => this.#host.handleReady(this.#leader.add([encodeNoOp(this.#options.requestId())])),
@@ -133,7 +133,7 @@ export class LeaderSteps {
       const { entries, remaining } = await buildRound(revision);
       this.#host.handleReady(this.#leader.addRevisionSkips(entries, remaining));
     }
-    if (this.#leader.revisionsToSkip === 0) return;
+    if (this.#leader.skip.owed === 0) return;
     const text =
       'the standby got another leader before this instance had skipped all revisions: unless another promotion skipped them, restart all clients that cache revisions';
     this.#options.logger.warn(text);
@@ -145,14 +145,14 @@ export class LeaderSteps {
    * Returns true if the members get a snapshot for it.
    */
   async resetWatches(signal: AbortSignal): Promise<boolean> {
-    if (!this.#leader.isResetDue) return this.#leader.beginsWithReset;
+    if (!this.#leader.skip.isResetDue) return this.#leader.beginsWithReset;
     this.#host.holdWrites();
     await this.#waitUntilCaughtUp(signal);
     if (this.#host.isTransferringLeadership()) return false;
     const hasSnapshot = await this.#options.watchReset.prepare(this.#leader.lastIndex, signal);
     this.#host.handleReady(this.#leader.decideReset(hasSnapshot));
     const isResetDecided = (): boolean =>
-      !this.#leader.isResetDue || this.#host.isTransferringLeadership();
+      !this.#leader.skip.isResetDue || this.#host.isTransferringLeadership();
     await this.#host.stepped.until(isResetDecided, { signal });
     return hasSnapshot;
   }

@@ -2,6 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { LEASE_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import type { MirrorOutcome } from '../restarts/types.ts';
 import type { Phase } from '../status/fields/phase.ts';
+import type { SkipEffect } from './skip-plan.ts';
 import {
   optionFlags,
   type PromotionRequest,
@@ -32,6 +33,8 @@ export interface Promotion {
   readonly status: PromotionStatus | undefined;
   /** --skip-compaction as it applies. A resumed promotion has it from its record. */
   readonly keepsHistory?: boolean;
+  /** Replica mode only. */
+  readonly skipEffect?: SkipEffect | undefined;
   /** Mirror mode only: the grace in the record of an unfinished promotion that this one resumes. */
   readonly resumedGrace?: Pick<PromotionRequest, 'leaseGrace' | 'leaseGracePrefixes'> | undefined;
   /** Mirror mode only. A `migration` has no clients of etcd yet. */

@@ -49,6 +49,9 @@ export interface SkipPlan {
   readonly excess: number;
 }
 
+/** Why a skip leaves clients in need of a restart. */
+export type SkipEffect = 'falls-short' | 'cancels-idle-watches';
+
 /**
  * Estimates the revisions that a lost source has issued since etcd-syncer was last caught up: twice
  * its peak rate, in entries per second, multiplied by that time.
@@ -109,3 +112,6 @@ export function maxWrittenBump({ skipCompaction }: SkipOptions): number {
 /** etcd checks every watch against the last compaction when it installs a snapshot. */
 export const CANCELS_IDLE_WATCHES =
   "the snapshot that skips revisions cancels watches at the standby that have had no event since the source's last compaction: restart their clients unless they list again";
+
+export const COST_OF_JUMP =
+  "That takes about as long as seeding the standby, and needs root at its client port and twice the database's size on disk";

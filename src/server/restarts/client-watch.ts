@@ -14,7 +14,7 @@ import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import { failoverWith } from '../promotion/options.ts';
-import type { SkipStatus } from '../status/fields/skip-status.ts';
+import { effectOfSkip, type SkipStatus } from '../status/fields/skip-status.ts';
 import { situationOf } from '../status/situation.ts';
 import type { Status } from '../status/status.ts';
 import { type Known, outageMsOf, predictMargin, predictRestarts, revisionGapOf } from './facts.ts';
@@ -134,14 +134,9 @@ export class ClientWatch {
     const nowMs = Date.now();
     const margin = predictMargin(status, this.#sourceRate, nowMs);
     const isLost = outageMsOf(status, nowMs) !== undefined;
-    const isSkipShort = isLost && this.skipIn(status, nowMs)?.sufficient === false;
-    return predictRestarts(
-      status,
-      known,
-      failoverWith(status.promotion_options),
-      margin,
-      isSkipShort,
-    );
+    const skip = isLost ? this.skipIn(status, nowMs) : undefined;
+    const request = failoverWith(status.promotion_options);
+    return predictRestarts(status, known, request, margin, skip && effectOfSkip(skip, request.skipCompaction));
   }
 
   skipIn(status: Status, nowMs: number): SkipStatus | undefined {

@@ -1,4 +1,5 @@
 import type { Promotion } from '../promotion/queue.ts';
+import type { SkipEffect } from '../promotion/skip-plan.ts';
 import type { PromotionRequest, PromotionStatus } from '../promotion/types.ts';
 import { unseenMargin } from '../promotion/unseen-revisions.ts';
 import { hasLostSource } from '../status/figures.ts';
@@ -25,19 +26,19 @@ export interface Known {
  * Returns the restarts that a failover with these options would need now.
  *
  * @param margin from `predictMargin`
- * @param isSkipShort true if the outage is too long already for a mirror to skip its revisions
+ * @param skipEffect for the outage so far
  */
 export function predictRestarts(
   { mode, tokens }: Pick<Status, 'mode' | 'tokens'>,
   known: Known,
   request: PromotionRequest,
   margin: number,
-  isSkipShort = false,
+  skipEffect?: SkipEffect,
 ): readonly Restart[] {
   const { clients } = known;
-  const revisions = isSkipShort ? 'low' : predictRevisions(known, request, margin);
+  const revisions = skipEffect === 'falls-short' ? 'low' : predictRevisions(known, request, margin);
   const mirror = mode === 'replica' ? undefined : { revisions, tokens };
-  return findRestarts({ clients, request, isFailover: true, isDone: false, mirror });
+  return findRestarts({ clients, request, isFailover: true, isDone: false, mirror, skipEffect });
 }
 
 /** Returns how many revisions a mirror's failover would add for writes that never arrived. */
@@ -78,10 +79,10 @@ function predictRevisions(
 /** Returns the promotion's status, with its restarts once clients can switch or a dry run has ended. */
 export function withRestarts(
   status: PromotionStatus,
-  promotion: Pick<Promotion, 'request' | 'keepsHistory' | 'resumedGrace' | 'mirror'>,
+  promotion: Pick<Promotion, 'request' | 'keepsHistory' | 'resumedGrace' | 'mirror' | 'skipEffect'>,
   clients: Clients,
 ): PromotionStatus {
-  const { mirror, keepsHistory, resumedGrace } = promotion;
+  const { mirror, keepsHistory, resumedGrace, skipEffect } = promotion;
   const wasFinished = status.promoted_before && resumedGrace === undefined;
   if (wasFinished || status.rehearsal || mirror === 'migration') return status;
   const isDone = status.complete !== undefined;
@@ -91,7 +92,7 @@ export function withRestarts(
   const isFailover = request.acceptLoss && status.complete !== true;
   return {
     ...status,
-    restarts: findRestarts({ clients, request, isFailover, isDone, mirror }),
+    restarts: findRestarts({ clients, request, isFailover, isDone, mirror, skipEffect }),
     grace_warnings: findGraceWarnings(clients, request, mirror?.lockKey),
   };
 }

@@ -10,6 +10,7 @@ import {
   type TokenKind,
 } from '../../clusters/clients/tokens.ts';
 import { quote } from '../../etcd/wire/describe.ts';
+import type { SkipEffect } from '../promotion/skip-plan.ts';
 import type { PromotionRequest } from '../promotion/types.ts';
 import type { MirrorOutcome, Restart, TokenStatus } from './types.ts';
 
@@ -40,6 +41,7 @@ export interface RestartFacts {
   readonly isDone: boolean;
   /** undefined in replica mode. */
   readonly mirror: MirrorOutcome | undefined;
+  readonly skipEffect?: SkipEffect | undefined;
 }
 
 export function findRestarts(facts: RestartFacts): readonly Restart[] {
@@ -78,7 +80,7 @@ function proxies(facts: RestartFacts): Restart | undefined {
   };
 }
 
-function watchers({ clients, request, isFailover, mirror }: RestartFacts): Restart | undefined {
+function watchers({ clients, request, isFailover, mirror, skipEffect }: RestartFacts): Restart | undefined {
   // Kubernetes lists again. Low revisions affect every watcher, which the next rule says.
   if ((clients.isKubernetes && clients.registrations.length === 0) || mirror?.revisions === 'low')
     return undefined;
@@ -92,6 +94,12 @@ function watchers({ clients, request, isFailover, mirror }: RestartFacts): Resta
       reason: "the standby's history begins above their revisions",
       remedy: clients.isKubernetes ? undefined : `${USE_REPLICA} with --skip-compaction`,
     };
+  if (skipEffect === 'cancels-idle-watches')
+    return {
+      ...affected,
+      reason: 'the snapshot that skips revisions cancels idle watches that are open at the standby',
+      remedy: 'set --keep-watches if the source stopped when replication did',
+    };
   if (request.skipCompaction || !(mirror || isFailover)) return undefined;
   return {
     ...affected,
@@ -100,7 +108,7 @@ function watchers({ clients, request, isFailover, mirror }: RestartFacts): Resta
   };
 }
 
-function revisions({ request, isFailover, mirror }: RestartFacts): Restart | undefined {
+function revisions({ request, isFailover, mirror, skipEffect }: RestartFacts): Restart | undefined {
   const kind = 'revisions';
   if (mirror?.revisions === 'low')
     return {
@@ -109,6 +117,13 @@ function revisions({ request, isFailover, mirror }: RestartFacts): Restart | und
       clients: 'all clients that watch, or remember a revision',
       reason: "the standby's revision cannot be raised far enough within --bump-limit",
       remedy: `raise that limit, run \`etcd-syncer lift\`, or ${USE_REPLICA}`,
+    };
+  if (skipEffect === 'falls-short')
+    return {
+      kind,
+      clients: 'all clients that watch, or remember a revision',
+      reason: 'the source may have issued more revisions than are skipped',
+      remedy: request.keepWatches ? 'remove --keep-watches' : undefined,
     };
   if (mirror || !isFailover || !request.keepWatches || request.skipCompaction) return undefined;
   return {

@@ -288,12 +288,12 @@ test('pending revisions are still skipped when the process is killed after repli
   // The process dies before the record reaches the disk.
   standby.instances = [];
   const next = standby.start(directory);
-  expect(next.leader.revisionsToSkip).toBe(1_000);
+  expect(next.leader.skip.owed).toBe(1_000);
   standby.runRounds(next, 60);
   expect(next.leader.areAllCaughtUp).toBe(true);
   next.take(next.leader.addRevisionSkips([Uint8Array.of(INJECTED_MARK)], { owed: 0, jump: 0 }));
   standby.runRounds(next, 5);
-  expect(next.leader.revisionsToSkip).toBe(0);
+  expect(next.leader.skip.owed).toBe(0);
   expect(directory.record?.owed).toBeUndefined();
 });
 
@@ -314,6 +314,21 @@ test('a skip continues with its next round after a kill, and its jump raises the
   next.take(next.leader.decideReset(true));
   next.write();
   expect(directory.record).toMatchObject({ resetIndex: lastIndex + jump, jump });
+  expect(next.leader.skip.hasMissedJump).toBe(false);
+});
+
+test('the next process knows that a failover has continued without its jump', () => {
+  const { standby, life: instance, directory } = settled();
+  const [entries, jump] = [[Uint8Array.of(INJECTED_MARK)], 7_000_000];
+  instance.take(instance.leader.endReplication(100_000, 'none', undefined, jump));
+  instance.write();
+  instance.take(instance.leader.addRevisionSkips(entries, { owed: 0, jump }));
+  standby.runRounds(instance, 5);
+  expect(instance.leader.skip.hasMissedJump).toBe(false);
+  instance.take(instance.leader.decideReset(false));
+  instance.take(instance.leader.add(entries));
+  instance.write();
+  expect(standby.start(directory).leader.skip.hasMissedJump).toBe(true);
 });
 
 describe('after a failover, the log restarts with a snapshot of the standby', () => {
@@ -337,7 +352,7 @@ describe('after a failover, the log restarts with a snapshot of the standby', ()
     const next = standby.start(directory);
     const { leader } = next;
     standby.runRounds(next, 60, { losesDatabases: true });
-    expect([leader.isResetDue, leader.beginsWithReset, leader.isMajorityCaughtUp]).toEqual([
+    expect([leader.skip.isResetDue, leader.beginsWithReset, leader.isMajorityCaughtUp]).toEqual([
       false,
       true,
       false,
@@ -354,7 +369,7 @@ describe('after a failover, the log restarts with a snapshot of the standby', ()
     instance.write();
     standby.instances = [];
     const { leader } = standby.start(directory);
-    expect([leader.revisionsToSkip, leader.isResetDue]).toEqual([1_000, false]);
+    expect([leader.skip.owed, leader.skip.isResetDue]).toEqual([1_000, false]);
   });
 
   test('which is still due if the process dies before recording it', () => {
@@ -362,7 +377,7 @@ describe('after a failover, the log restarts with a snapshot of the standby', ()
     instance.take(instance.leader.decideReset(true));
     standby.instances = [];
     const { leader } = standby.start(directory);
-    expect([leader.revisionsToSkip, leader.isResetDue, leader.beginsWithReset]).toEqual([
+    expect([leader.skip.owed, leader.skip.isResetDue, leader.beginsWithReset]).toEqual([
       0,
       true,
       false,

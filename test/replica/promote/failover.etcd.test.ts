@@ -1,23 +1,35 @@
 // @module-tag nightly
 
-import { existsSync, readFileSync, utimesSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
+import { backdateOutage } from '../../kit/outage.ts';
 import { Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
 import { Syncer } from '../../kit/syncer.ts';
 import { until } from '../../kit/until.ts';
+import { HaInstances } from '../kit/ha-instances.ts';
 
 /* After a failover, no client of the standby keeps a write that was lost. */
 
 const programs = await binariesFor('3.5');
 
-async function startReplicating(size: number): Promise<ReplicaPair> {
-  const pair = await ReplicaPair.start({ programs, size });
+async function startReplicating(size: number, { version = '3.5', hasAuth = false } = {}): Promise<ReplicaPair> {
+  const pair = await ReplicaPair.start({
+    programs: await binariesFor(version),
+    size,
+    sourceFlags: ['--bcrypt-cost=4'],
+    syncerArgs: hasAuth ? ['--source-user=root:secret'] : [],
+  });
+  if (hasAuth) {
+    for (const command of ['user add root:secret', 'auth enable'])
+      await pair.source.etcdctl(command.split(' '));
+    pair.source.ctlFlags = ['--user=root:secret'];
+  }
   const granted = await pair.source.etcdctl(['lease', 'grant', '600']);
   const lease = /lease (\w+) granted/.exec(granted)?.[1];
   await pair.source.etcdctl(['put', 'a', '1', `--lease=${lease}`]);
@@ -110,12 +122,7 @@ test.concurrent.each(['isResetDue', 'resetIndex'])(
 );
 
 test.concurrent('watches are cancelled when etcd-syncer logs in with a password', async () => {
-  await using pair = await ReplicaPair.start({ programs, sourceFlags: ['--bcrypt-cost=4'] });
-  for (const command of ['put a 1', 'user add root:secret', 'auth enable'])
-    await pair.source.etcdctl(command.split(' '));
-  pair.source.ctlFlags = ['--user=root:secret'];
-  pair.syncer.start(['--source-user=root:secret']);
-  await until(async () => (await pair.ctl(['get', 'a'])) !== '', 'the member to answer');
+  await using pair = await startReplicating(1, { hasAuth: true });
   using watches = await watchAll(pair, { auth: { username: 'root', password: 'secret' } });
   expect(await failOver(pair)).not.toContain('could not cancel');
   await watches.cancelled();
@@ -181,10 +188,7 @@ test.concurrent('a promotion right after a restart does not mistake a live sourc
 /** Restarts etcd-syncer as if a source with 1,000 writes per second had been lost that long ago. */
 async function loseBusySource(pair: ReplicaPair, seconds: number): Promise<void> {
   await Promise.all([pair.syncer.kill(), pair.source.members[0]?.stop('SIGKILL')]);
-  const file = join(pair.syncer.dataDir, 'source-level');
-  const lostAt = new Date(Date.now() - 1_000 * seconds);
-  writeFileSync(file, '1000');
-  utimesSync(file, lostAt, lostAt);
+  backdateOutage(pair.syncer.dataDir, seconds);
   pair.syncer.start();
   await pair.syncer.until(({ replica }) => replica !== undefined);
 }
@@ -220,13 +224,82 @@ test.each([
   await pair.syncer.until(({ overview }) =>
     /skip 7,[\d,]+ revisions by/.test(overview?.failover.detail ?? ''),
   );
-  expect(await failOver(pair, ...flags)).not.toContain('restart all clients');
+  expect(await failOver(pair, ...flags)).not.toMatch(/restart all clients|cancels (idle )?watches/);
   await expectServing(pair);
   await pair.members[0]?.stop('SIGKILL');
   pair.members[0]?.start();
   await expectServing(pair);
   expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
   expect(await resumeWatch(pair, 3_600_000)).toBe(watch);
+});
+
+test.each([
+  { version: '3.4', size: 1, hasAuth: false, flags: [], seconds: 3_600 },
+  { version: '3.4', size: 1, hasAuth: false, flags: ['--skip-compaction'], seconds: 3_600 },
+  { version: '3.7', size: 1, hasAuth: true, flags: [], seconds: 3_600 },
+  { version: '3.7', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 3_600 },
+  { version: '3.6', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 160 },
+])('an outage of $seconds s is skipped at $size members of $version, auth $hasAuth: $flags', async ({ size, flags, seconds, ...options }) => {
+  await using pair = await startReplicating(size, options);
+  await loseBusySource(pair, seconds);
+  expect(await failOver(pair, ...flags)).not.toContain('restart all clients');
+  await expectServing(pair);
+  expect(pair.syncer.output.includes('saving a snapshot of the standby')).toBe(seconds === 3_600);
+  await pair.members[0]?.stop('SIGKILL');
+  pair.members[0]?.start();
+  await expectServing(pair);
+  expect(await revisionOf(pair)).toBeGreaterThan(2_000 * seconds);
+});
+
+test('the report names the idle watches that a skip cancels despite --skip-compaction', async () => {
+  await using pair = await startReplicating(1);
+  using watches = await watchAll(pair);
+  for (let i = 0; i < 12; i += 1) await pair.source.etcdctl(['put', 'b', '1']);
+  await pair.source.etcdctl(['compact', '12']);
+  await pair.untilEqual();
+  await loseBusySource(pair, 3_600);
+  for (const flags of [['--dry-run'], []])
+    expect(await failOver(pair, '--skip-compaction', ...flags)).toContain('cancels idle watches');
+  await watches.cancelled();
+});
+
+test.each([false, true])('--ha skips an hour of a busy source (takeover: %s)', async isTakenOver => {
+  await using ha = await HaInstances.create({ programs, size: 3 });
+  const { pair, instances } = ha;
+  await ha.settle();
+  await pair.source.etcdctl(['put', 'a', '1']);
+  await pair.untilEqual();
+  await Promise.all([...instances.map(each => each.kill()), pair.source.members[0]?.stop('SIGKILL')]);
+  for (const instance of instances) {
+    backdateOutage(instance.dataDir, 3_600);
+    ha.start(instance);
+  }
+  for (const instance of instances) await instance.until(status => status.ha !== undefined);
+  const promoting = ha.run(instances[0], ['promote', '--accept-loss']);
+  if (isTakenOver) {
+    const findActive = () => instances.find(({ output }) => output.includes('skipping revisions that'));
+    await until(() => findActive() !== undefined, 'the skip');
+    await findActive()?.kill();
+  } else expect(await promoting).toMatchObject({ code: 0 });
+  await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
+  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+  await promoting;
+});
+
+test('--standby-only announces its snapshot in a dry run, and logs in to save it', async () => {
+  await using pair = await startReplicating(3, { hasAuth: true });
+  await pair.syncer.kill();
+  const promote = async (...flags: string[]): Promise<string> => {
+    await using command = new Program([
+      ...['promote', '--accept-loss', '--standby-only', '--mode=replica', '--dest-user=root:secret'],
+      ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`, ...flags],
+    ]);
+    expect(await command.exited(), command.stderr).toBe(0);
+    return command.stdout + command.stderr;
+  };
+  expect(await promote('--dry-run')).toContain('pass --bump-revision=100000 instead');
+  expect(await promote()).toContain('7,200,000 revisions are skipped with a snapshot');
+  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
 });
 
 test('entries skip minutes of a busy source, although etcd-syncer is killed between rounds', async () => {

@@ -46,7 +46,7 @@ class CaughtUpStandby implements Promotable {
   hasQuorum = true;
   readonly isStalled = false;
   lacksSnapshot = false;
-  watchResetFailure: string | undefined;
+  resetOutcome = {};
   directWrite: DirectWrite | undefined;
   streams: ClientStreams = streams();
   readonly hasCompleteLog: boolean = true;
@@ -103,6 +103,8 @@ class CaughtUpStandby implements Promotable {
 
   keepsHistory = false;
   hasKubernetesData = async () => false;
+
+  planSkip = async () => this.lost;
 
   async endReplication(isSourceLost: boolean) {
     this.done.push(isSourceLost ? 'end without a source' : 'end');
@@ -220,6 +222,15 @@ test('warns if the source may have issued more revisions than are skipped', asyn
   expect(warnings).toEqual([{ text: expect.stringContaining('issued 120,000') }]);
 });
 
+test.each([
+  [{ jump: 7_100_000, excess: 0 }, '7,200,000 revisions would be skipped with a snapshot'],
+  [{ jump: 0, excess: 20_000 }, 'only 100,000 revisions would be skipped'],
+])('a dry run announces a skip with %j', async (plan, text) => {
+  const standby = Object.assign(new CaughtUpStandby(0), { lost: { written: 100_000, ...plan } });
+  const { warnings } = await promote(standby, true, true);
+  expect(warnings).toEqual([{ text: expect.stringContaining(text) }]);
+});
+
 test('the report has the revisions of both sides', async () => {
   expect(await promote(new CaughtUpStandby(3))).toMatchObject({
     revision: 20,
@@ -243,13 +254,13 @@ test('a switchover warns of an inherited CORRUPT alarm', async () => {
 });
 
 test('warns if watches could not be cancelled', async () => {
-  const standby = Object.assign(new CaughtUpStandby(0), { watchResetFailure: 'permission denied' });
+  const standby = Object.assign(new CaughtUpStandby(0), { resetOutcome: { failure: 'permission denied' } });
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringMatching(/permission denied.*restart/) }]);
 });
 
 test('warns if the snapshot that skips revisions has failed', async () => {
-  const standby = Object.assign(new CaughtUpStandby(0), { watchResetFailure: 'full', jump: 7e6 });
+  const standby = Object.assign(new CaughtUpStandby(0), { resetOutcome: { failure: 'full' }, jump: 7e6 });
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringMatching(/7,000,000.*restart all clients/) }]);
 });

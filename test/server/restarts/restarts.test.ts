@@ -3,6 +3,7 @@ import type { ByteString } from '../../../src/base/model/bytes.ts';
 import { completionText } from '../../../src/cli/promote/report.ts';
 import { lockWarnings } from '../../../src/mirror/promote/lock-keys.ts';
 import { failoverWith } from '../../../src/server/promotion/options.ts';
+import type { SkipEffect } from '../../../src/server/promotion/skip-plan.ts';
 import type { PromotionRequest, PromotionStatus } from '../../../src/server/promotion/types.ts';
 import { surveyDelayMs, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
 import { predictMargin, predictRestarts } from '../../../src/server/restarts/facts.ts';
@@ -16,6 +17,7 @@ interface Case {
   readonly mirror?: Partial<MirrorOutcome>;
   readonly isFailover?: boolean;
   readonly isDone?: boolean;
+  readonly skipEffect?: SkipEffect;
 }
 
 /** By default, a replica's failover with --skip-compaction. */
@@ -25,6 +27,7 @@ function find({
   mirror,
   isFailover = true,
   isDone = false,
+  skipEffect,
 }: Case): readonly Restart[] {
   return findRestarts({
     clients: { ...UNEXAMINED, isPartial: false, ...clients },
@@ -32,6 +35,7 @@ function find({
     mirror: mirror && { revisions: 'raised', tokens: undefined, ...mirror },
     isFailover,
     isDone,
+    skipEffect,
   });
 }
 
@@ -55,6 +59,8 @@ test.each<[string, Case, string]>([
   ],
   ['Kubernetes', { request: compacting, clients: { isKubernetes: true } }, ''],
   ['kept watches', { request: { ...compacting, keepWatches: true } }, 'proxies watchers revisions'],
+  ['a skip by snapshot', { skipEffect: 'cancels-idle-watches' }, 'proxies watchers'],
+  ['a short skip', { skipEffect: 'falls-short' }, 'proxies revisions'],
   ['a lifted mirror', { mirror: { revisions: 'high' } }, 'proxies watchers'],
   ['low revisions', { mirror: { revisions: 'low' } }, 'proxies revisions'],
   ['simple tokens behind a proxy', { clients: { tokenKind: 'simple' } }, 'proxies'],

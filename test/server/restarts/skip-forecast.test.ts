@@ -11,9 +11,10 @@ const HOUR = { seconds: 3_600, rate: 1_000 };
 test("a replica's status gives the cost of a long skip only", () => {
   const size = { database_bytes: 1e9, quota_bytes: 2e9 };
   const describe = (outage = HOUR, options = {}) =>
-    describeSkip(forecastReplicaSkip(outage, failoverWith(options), size));
+    describeSkip(forecastReplicaSkip(outage, failoverWith(options), size), true, options);
   expect(describe()).toMatch(/skip 7,202,000 revisions by .* snapshot, which takes about 36/);
   expect(describe(HOUR, { keep_watches: true })).toContain('would need a restart');
+  expect(describe(HOUR, { skip_compaction: true })).toContain('can cancel idle watches');
   expect(describe({ ...HOUR, rate: 10 })).toBeUndefined();
 });
 
@@ -26,4 +27,12 @@ test.each([
   expect(forecastMirrorSkip(HOUR, failoverWith(options), { revisionGap, keys: 0 })).toMatchObject(
     expected,
   );
+});
+
+test("the limit that a mirror's status suggests is sufficient", () => {
+  const forecast = (options = {}) =>
+    forecastMirrorSkip(HOUR, failoverWith(options), { revisionGap: 0, keys: 0 });
+  const text = describeSkip(forecast(), false);
+  expect(text).toMatch(/not skip all 3,601,000 .*`etcd-syncer lift`.* --bump-limit=3602,/);
+  expect(forecast({ bump_limit: 3_602 }).sufficient).toBe(true);
 });

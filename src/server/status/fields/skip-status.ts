@@ -1,4 +1,6 @@
 import { formatCount, formatSeconds } from '../../../base/util/units.ts';
+import type { PromotionOptions } from '../../promotion/options.ts';
+import type { SkipEffect } from '../../promotion/skip-plan.ts';
 
 /** A skip that takes no longer than this is not worth a sentence. */
 const BRIEF_SECONDS = 5;
@@ -17,15 +19,30 @@ export interface SkipStatus {
   readonly sufficient: boolean;
 }
 
-/** @param remedy what makes the skip sufficient */
-export function describeSkip(skip: SkipStatus, remedy?: string): string | undefined {
-  const { outage_seconds, revisions, method, seconds, sufficient } = skip;
-  if (sufficient && seconds !== undefined && seconds <= BRIEF_SECONDS) return undefined;
+export function effectOfSkip({ sufficient, method }: SkipStatus, keepsHistory = false): SkipEffect | undefined {
+  if (!sufficient) return 'falls-short';
+  return method === 'snapshot' && keepsHistory ? 'cancels-idle-watches' : undefined;
+}
+
+/** Returns undefined for a skip that is quick and affects no client. */
+export function describeSkip(skip: SkipStatus, isReplica: boolean, options: PromotionOptions = {}): string | undefined {
+  const { outage_seconds, revisions, method, seconds } = skip;
+  const effect = effectOfSkip(skip, options.skip_compaction);
+  if (effect === undefined && seconds !== undefined && seconds <= BRIEF_SECONDS) return undefined;
   const after = `After an outage of ${formatSeconds(outage_seconds)}, it would`;
   const count = `${formatCount(revisions)} revisions`;
-  if (!sufficient)
+  if (effect === 'falls-short') {
+    const remedy = isReplica ? options.keep_watches && 'remove --keep-watches' : remedyForMirror(skip, options);
     return `${after} not skip all ${count} that the primary may issue meanwhile, so clients that have seen those would need a restart.${remedy ? ` To avoid that, ${remedy}.` : ''}`;
+  }
   const how = method === 'snapshot' ? ' by sending the standby a snapshot' : '';
   const time = seconds === undefined ? '' : `, which takes about ${formatSeconds(seconds)}`;
-  return `${after} skip ${count}${how}${time}.`;
+  const watches = effect ? ' That can cancel idle watches at the standby.' : '';
+  return `${after} skip ${count}${how}${time}.${watches}`;
+}
+
+function remedyForMirror({ seconds = 0 }: SkipStatus, options: PromotionOptions): string {
+  const inAdvance = options.skip_compaction ? 'use --mode=replica' : 'run `etcd-syncer lift`';
+  // A primary that is not fenced issues further revisions during the skip.
+  return `${inAdvance} in advance, or fence the primary and promote with --bump-limit=${2 * seconds}, which delays clients by about ${formatSeconds(seconds)}`;
 }

@@ -1,4 +1,4 @@
-import { formatEntries, formatSeconds } from '../../../base/util/units.ts';
+import { formatEntries } from '../../../base/util/units.ts';
 import {
   describeOptions,
   hasOnlyStandbyFence,
@@ -85,7 +85,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
       ? `Any writes to the primary ${since} may be lost.`
       : 'Only writes that have not reached etcd-syncer would be lost.',
     ...risks.map(risk => `${capitalize(risk)}.`),
-    status.revision_skip && describeSkip(status.revision_skip, remedyForSkip(status)),
+    status.revision_skip && describeSkip(status.revision_skip, status.mode === 'replica', status.promotion_options),
     options && `It would use ${options}.`,
     lacksSource(status) && FAIL_OVER,
   ];
@@ -100,13 +100,6 @@ function describeOutcome(status: Status, situation: Situation): Failover {
           ? 'Yes, after catching up'
           : 'Yes';
   return { answer: 'yes', state: isGood ? 'good' : 'warning', text, detail };
-}
-
-function remedyForSkip({ mode, promotion_options, revision_skip }: Status): string | undefined {
-  if (mode === 'replica')
-    return promotion_options?.keep_watches ? 'remove --keep-watches' : undefined;
-  const wait = `let it take about ${formatSeconds(revision_skip?.seconds ?? 0)} with --bump-limit`;
-  return `${promotion_options?.skip_compaction ? 'use --mode=replica' : 'run `etcd-syncer lift`'}, or ${wait}`;
 }
 
 function no(detail: string): Failover {
