@@ -11,14 +11,19 @@ import {
 import { ClientPorts } from '../peer/client-ports.ts';
 import type { PeerClient } from '../peer/peer-client.ts';
 import { inspectCluster } from '../readiness/member-inspector.ts';
+import { readRecordSummary } from '../records/leader-record.ts';
 import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
 import { problemOf } from '../switchover/plan.ts';
+import { endsInSkippedRevisions } from './correct-watchers.ts';
 import { type PromotedState, readPromoted, seedingProblems } from './promoted.ts';
 import { findV2Keys, V2_KEYS_FILE } from './v2-keys.ts';
 
 const UNCHECKED = "the old source's client ports can be checked only once it has a leader";
 
 const ERASES_V2_KEYS = `the old source has keys in the v2 API, which were not replicated and will be erased. They are saved in ${V2_KEYS_FILE}, except for hidden keys, whose names begin with "_"`;
+
+const CORRECTS_WATCHERS =
+  'the promotion used --skip-compaction, so the failback may also write to the promoted cluster: keys that changed only at the old source get a new revision there, with the same value and lease. The report says if that lets readers stay';
 
 interface CheckOptions {
   readonly plan: SwitchoverPlan;
@@ -68,11 +73,15 @@ export async function checkClusters(
     if (problem !== undefined) blockers.push(problem);
   }
   let promoted: PromotedState | undefined;
+  let keepsHistory = (await readRecordSummary(context.config.dataDir.standby))?.keepsHistory;
   // Uses the client API as replication will.
   const failure = await problemOf(async () => {
     using client = await sourceCluster(next).connect();
     promoted = await readPromoted(client, nextConfig);
     await client.requireRoot();
+    // --standby-only leaves no record of its options.
+    const revisions = { revision: highest('revision'), common_revision: commonRevision };
+    keepsHistory ||= await endsInSkippedRevisions(client, nextConfig.checkpointPrefix, revisions);
     if (versions.length > 0) requireCompatibleVersions([promoted.version], versions);
     const hasAuth = async (): Promise<boolean> => (await client.authStatus())?.enabled === true;
     const tooOld = await findSeedingProblem(versions, hasAuth);
@@ -104,6 +113,7 @@ export async function checkClusters(
     blockers: [...blockers, ...readiness.blockers],
     warnings: [
       ...readiness.warnings,
+      ...(keepsHistory ? [CORRECTS_WATCHERS] : []),
       ...(extras?.hasV2Keys ? [ERASES_V2_KEYS] : []),
       ...(isFenced && unsaveable.length > 0 ? [UNCHECKED] : []),
     ],

@@ -93,10 +93,10 @@ async function rewriteChangedKeys(
 }
 
 /** True if a watch from the old source's last revision gets every write since the failover. */
-async function endsInSkippedRevisions(
+export async function endsInSkippedRevisions(
   promoted: EtcdClient,
   checkpointPrefix: string,
-  saved: SavedChanges,
+  saved: Pick<SavedChanges, 'revision' | 'common_revision'>,
 ): Promise<boolean> {
   // --standby-only uses the first revision for its own key.
   const revision = Math.max(saved.revision + 1, saved.common_revision + 2);
