@@ -119,10 +119,13 @@ describe.concurrent('0061478: run finishes an interrupted undo', () => {
     });
 });
 
-longTest('0178b94, `seeding.since`: run finishes an undo that compares only changed keys', async () => {
-  await using sample = await Sample.restore('0178b94/undo-comparing');
-  expect(await sample.checkpoint()).toMatchObject({ seeding: { since: expect.any(Number) } });
-  const syncer = await sample.run();
-  await mirror.expectReplicating(sample, syncer);
-  await expectUndone(sample, syncer);
-});
+longTest(
+  '0178b94, `seeding.since`: run finishes an undo that compares only changed keys',
+  async () => {
+    await using sample = await Sample.restore('0178b94/undo-comparing');
+    expect(await sample.checkpoint()).toMatchObject({ seeding: { since: expect.any(Number) } });
+    const syncer = await sample.run();
+    await mirror.expectReplicating(sample, syncer);
+    await expectUndone(sample, syncer);
+  },
+);

@@ -101,20 +101,23 @@ describe.concurrent('promote --standby-only', () => {
 });
 
 for (const [name, skipped] of Object.entries({ 'by-snapshot': 7_200_000, 'in-rounds': 220_000 }))
-  longTest(`0178b94, skipping ${name}: run finishes, and a failback finds the lost write`, async () => {
-    await using sample = await Sample.restore(`0178b94/skipping-${name}`);
-    const { source, destination } = sample;
-    const syncer = await sample.run();
-    await syncer.until(({ promotion }) => promotion?.step === 'done');
-    await source.put(`${DATA}diverged`, 'old source');
-    expect(await destination.put(`${DATA}diverged`, 'promoted')).toBeGreaterThan(skipped);
-    await sample.untilReadyFor('failback');
-    const plan = await sample.operate(['failback', '--dry-run']);
-    expect(plan.includes('--skip-compaction')).toBe(name === 'in-rounds');
-    await sample.perform('failback');
-    expect(savedValues(sample)).toEqual(['old source']);
-    await expectReplicating(sample, syncer, 1);
-  });
+  longTest(
+    `0178b94, skipping ${name}: run finishes, and a failback finds the lost write`,
+    async () => {
+      await using sample = await Sample.restore(`0178b94/skipping-${name}`);
+      const { source, destination } = sample;
+      const syncer = await sample.run();
+      await syncer.until(({ promotion }) => promotion?.step === 'done');
+      await source.put(`${DATA}diverged`, 'old source');
+      expect(await destination.put(`${DATA}diverged`, 'promoted')).toBeGreaterThan(skipped);
+      await sample.untilReadyFor('failback');
+      const plan = await sample.operate(['failback', '--dry-run']);
+      expect(plan.includes('--skip-compaction')).toBe(name === 'in-rounds');
+      await sample.perform('failback');
+      expect(savedValues(sample)).toEqual(['old source']);
+      await expectReplicating(sample, syncer, 1);
+    },
+  );
 
 /** Those after the first have a `.switchover` file. */
 const WITH_TIMELINES = { '3c29ab0': test, '34c12d7': longTest, '0061478': longTest };

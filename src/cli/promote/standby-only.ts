@@ -24,7 +24,8 @@ import { statusToReport } from './report.ts';
 const PRINT_MS = 50;
 
 /** A promotion that needs neither a running etcd-syncer nor its data. */
-interface StandalonePromotion extends Pick<Promotion, 'status' | 'mirror' | 'skipEffect' | 'cancel'> {
+interface StandalonePromotion
+  extends Pick<Promotion, 'status' | 'mirror' | 'skipEffect' | 'cancel'> {
   /** Reports a refusal or failure in `status.error`, or rejects if there is no status to show. */
   run(signal: AbortSignal): Promise<void>;
 }

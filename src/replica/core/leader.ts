@@ -10,7 +10,12 @@ import { InjectionQueue, withinLimits } from './injections.ts';
 import { LogMap } from './log-map.ts';
 import { PendingReads } from './pending-reads.ts';
 import type { Progress } from './progress.ts';
-import { type KeptWatches, type PendingSkip, PromotionState, type SkipProgress } from './promotion-state.ts';
+import {
+  type KeptWatches,
+  type PendingSkip,
+  PromotionState,
+  type SkipProgress,
+} from './promotion-state.ts';
 import { afterReset } from './skip-revisions.ts';
 import { lastTermOf, leadershipOf } from './terms.ts';
 import type {

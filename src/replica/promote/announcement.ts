@@ -94,7 +94,9 @@ export class Announcement {
 
   get #mayMislead(): boolean {
     const { watchReset, node } = this.#session;
-    return this.#isMarked || watchReset.outcome.failure !== undefined || node.leader.skip.hasMissedJump;
+    return (
+      this.#isMarked || watchReset.outcome.failure !== undefined || node.leader.skip.hasMissedJump
+    );
   }
 
   #raise(epoch: number): void {

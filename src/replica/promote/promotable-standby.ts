@@ -201,7 +201,10 @@ export class PromotableStandby implements Promotable {
   }
 
   get resetOutcome(): ResetOutcome {
-    const { watchReset: { outcome }, node } = this.#session;
+    const {
+      watchReset: { outcome },
+      node,
+    } = this.#session;
     const hasFailedEarlier = node.leader.skip.hasMissedJump && outcome.failure === undefined;
     return hasFailedEarlier ? { failure: 'an earlier process has logged the reason' } : outcome;
   }

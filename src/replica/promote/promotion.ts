@@ -192,7 +192,9 @@ export class ReplicaPromotion implements Promotion {
         `the source accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby, so restart the clients that have seen their revisions`,
       excess > 0 &&
         `only ${formatCount(skipped)} revisions ${dryRun ? 'would be' : 'were'} skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
-      dryRun && jump > 0 && `${formatCount(skipped)} revisions would be skipped with a snapshot. ${COST_OF_JUMP}`,
+      dryRun &&
+        jump > 0 &&
+        `${formatCount(skipped)} revisions would be skipped with a snapshot. ${COST_OF_JUMP}`,
       warnOfReset(this.#resetPlan, resetOutcome),
       keepsHistory && this.#step !== 'refused' && mayLose && MAY_KEEP_LOST_WRITES,
       keepsHistory && this.#endsRehearsal && RESTART_AFTER_FAILOVER,
@@ -245,7 +247,8 @@ export class ReplicaPromotion implements Promotion {
           const read = (): Promise<number> => orAborted(standby.standbyRevision(signal), signal);
           if (!this.#drain.isSourceReachable) {
             await this.#readRevision(read);
-            if (!this.request.rehearsal) this.#skipPlan = await standby.planSkip(this.request, signal);
+            if (!this.request.rehearsal)
+              this.#skipPlan = await standby.planSkip(this.request, signal);
           }
           await this.#checkAlarm(signal);
           this.#extraWarnings.push(...(await compactionWarnings));

@@ -184,7 +184,9 @@ export async function dropPromotion(path: string): Promise<void> {
 async function readJson(path: string): Promise<Record<string, unknown> | undefined> {
   try {
     const json = parseJson(await readWithoutLongQueries(path));
-    return WITH_REWRITE_RULES.includes(json?.format) ? { ...json, rules: json?.rewriteRules } : json;
+    return WITH_REWRITE_RULES.includes(json?.format)
+      ? { ...json, rules: json?.rewriteRules }
+      : json;
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return undefined;
     throw dataDirError(path, error);

@@ -7,7 +7,13 @@ import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
-import { COST_OF_JUMP, MAX_JUMP, maxWrittenBump, planStandbyOnlySkip, type SkipEffect } from '../../server/promotion/skip-plan.ts';
+import {
+  COST_OF_JUMP,
+  MAX_JUMP,
+  maxWrittenBump,
+  planStandbyOnlySkip,
+  type SkipEffect,
+} from '../../server/promotion/skip-plan.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { peerHeaders } from '../../transport/peer-http.ts';
 import { PEER_VERSION } from '../../transport/post-message.ts';
@@ -32,7 +38,12 @@ import { detectKubernetes, encodePrimaryTxn, nextStandbyEpoch } from '../promote
 import { readRevisionAfter } from '../promote/standby-revision.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
 import { SnapshotSender } from '../seeding/snapshot-sender.ts';
-import { effectOfJump, type ResetOutcome, WatchReset, warnOfReset } from '../seeding/watch-reset.ts';
+import {
+  effectOfJump,
+  type ResetOutcome,
+  WatchReset,
+  warnOfReset,
+} from '../seeding/watch-reset.ts';
 import { Setback } from './attempts.ts';
 import type { InterimLeader } from './interim-leader.ts';
 import { namesOf, sourceIn, votersIn } from './members.ts';
@@ -132,7 +143,10 @@ export class StandbyPreparation {
       );
     const target = base + written + jump;
     const remaining = jump > 0 ? Math.max(0, target - revision) : 0;
-    if (remaining > 0) this.#context.logger.warn(`skipping ${formatCount(remaining)} revisions with a snapshot. ${COST_OF_JUMP}`);
+    if (remaining > 0)
+      this.#context.logger.warn(
+        `skipping ${formatCount(remaining)} revisions with a snapshot. ${COST_OF_JUMP}`,
+      );
     const outcome = await this.#resetWatches(wasResetBegun, remaining);
     // An explicit --bump-revision is reached even without the snapshot.
     const mayWrite =
@@ -142,7 +156,11 @@ export class StandbyPreparation {
     const plan = { jump: writesRest ? 0 : remaining, keepsHistory: this.#keepsHistory };
     const effect = effectOfJump(plan, outcome);
     const isShort = effect === 'falls-short';
-    onSkipped({ revisions: (isShort ? revision : target) - base, hasSnapshot: plan.jump > 0 && !isShort, effect });
+    onSkipped({
+      revisions: (isShort ? revision : target) - base,
+      hasSnapshot: plan.jump > 0 && !isShort,
+      effect,
+    });
     const warning = warnOfReset(plan, outcome);
     if (warning !== undefined) warn(warning);
   }

@@ -45,7 +45,11 @@ import { Channel, hearLastTerms } from './channel.ts';
 import { InterimLeader } from './interim-leader.ts';
 import { isMajority, namesOf, sourceIn, withPlannedMembers } from './members.ts';
 import { OwnData } from './own-data.ts';
-import { createSnapshotFolder, type StandbyOnlySkip, StandbyPreparation } from './prepare-standby.ts';
+import {
+  createSnapshotFolder,
+  type StandbyOnlySkip,
+  StandbyPreparation,
+} from './prepare-standby.ts';
 import { confirmedSource, notStandby, served } from './refusals.ts';
 import { removeVirtualMembers, type Successor } from './remove-virtual.ts';
 import { deferToOwnService, warnOfRunningInstance } from './running-instance.ts';

@@ -136,7 +136,13 @@ export class ClientWatch {
     const isLost = outageMsOf(status, nowMs) !== undefined;
     const skip = isLost ? this.skipIn(status, nowMs) : undefined;
     const request = failoverWith(status.promotion_options);
-    return predictRestarts(status, known, request, margin, skip && effectOfSkip(skip, request.skipCompaction));
+    return predictRestarts(
+      status,
+      known,
+      request,
+      margin,
+      skip && effectOfSkip(skip, request.skipCompaction),
+    );
   }
 
   skipIn(status: Status, nowMs: number): SkipStatus | undefined {

@@ -80,7 +80,13 @@ function proxies(facts: RestartFacts): Restart | undefined {
   };
 }
 
-function watchers({ clients, request, isFailover, mirror, skipEffect }: RestartFacts): Restart | undefined {
+function watchers({
+  clients,
+  request,
+  isFailover,
+  mirror,
+  skipEffect,
+}: RestartFacts): Restart | undefined {
   // Kubernetes lists again. Low revisions affect every watcher, which the next rule says.
   if ((clients.isKubernetes && clients.registrations.length === 0) || mirror?.revisions === 'low')
     return undefined;

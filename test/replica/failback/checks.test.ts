@@ -48,7 +48,7 @@ function standbyOf(context: ReturnType<typeof newContext>, commit: number, isLea
       },
     },
     members: { cluster: { real: [] } },
-    watchReset: {},
+    watchReset: { outcome: {} },
     options: {},
     readiness: { figures: {} },
     ended: signal,

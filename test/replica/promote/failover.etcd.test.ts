@@ -18,7 +18,10 @@ import { HaInstances } from '../kit/ha-instances.ts';
 
 const programs = await binariesFor('3.5');
 
-async function startReplicating(size: number, { version = '3.5', hasAuth = false } = {}): Promise<ReplicaPair> {
+async function startReplicating(
+  size: number,
+  { version = '3.5', hasAuth = false } = {},
+): Promise<ReplicaPair> {
   const pair = await ReplicaPair.start({
     programs: await binariesFor(version),
     size,
@@ -239,17 +242,20 @@ test.each([
   { version: '3.7', size: 1, hasAuth: true, flags: [], seconds: 3_600 },
   { version: '3.7', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 3_600 },
   { version: '3.6', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 160 },
-])('an outage of $seconds s is skipped at $size members of $version, auth $hasAuth: $flags', async ({ size, flags, seconds, ...options }) => {
-  await using pair = await startReplicating(size, options);
-  await loseBusySource(pair, seconds);
-  expect(await failOver(pair, ...flags)).not.toContain('restart all clients');
-  await expectServing(pair);
-  expect(pair.syncer.output.includes('saving a snapshot of the standby')).toBe(seconds === 3_600);
-  await pair.members[0]?.stop('SIGKILL');
-  pair.members[0]?.start();
-  await expectServing(pair);
-  expect(await revisionOf(pair)).toBeGreaterThan(2_000 * seconds);
-});
+])(
+  'an outage of $seconds s is skipped at $size members of $version, auth $hasAuth: $flags',
+  async ({ size, flags, seconds, ...options }) => {
+    await using pair = await startReplicating(size, options);
+    await loseBusySource(pair, seconds);
+    expect(await failOver(pair, ...flags)).not.toContain('restart all clients');
+    await expectServing(pair);
+    expect(pair.syncer.output.includes('saving a snapshot of the standby')).toBe(seconds === 3_600);
+    await pair.members[0]?.stop('SIGKILL');
+    pair.members[0]?.start();
+    await expectServing(pair);
+    expect(await revisionOf(pair)).toBeGreaterThan(2_000 * seconds);
+  },
+);
 
 test('the report names the idle watches that a skip cancels despite --skip-compaction', async () => {
   await using pair = await startReplicating(1);
@@ -263,35 +269,48 @@ test('the report names the idle watches that a skip cancels despite --skip-compa
   await watches.cancelled();
 });
 
-test.each([false, true])('--ha skips an hour of a busy source (takeover: %s)', async isTakenOver => {
-  await using ha = await HaInstances.create({ programs, size: 3 });
-  const { pair, instances } = ha;
-  await ha.settle();
-  await pair.source.etcdctl(['put', 'a', '1']);
-  await pair.untilEqual();
-  await Promise.all([...instances.map(each => each.kill()), pair.source.members[0]?.stop('SIGKILL')]);
-  for (const instance of instances) {
-    backdateOutage(instance.dataDir, 3_600);
-    ha.start(instance);
-  }
-  for (const instance of instances) await instance.until(status => status.ha !== undefined);
-  const promoting = ha.run(instances[0], ['promote', '--accept-loss']);
-  if (isTakenOver) {
-    const findActive = () => instances.find(({ output }) => output.includes('skipping revisions that'));
-    await until(() => findActive() !== undefined, 'the skip');
-    await findActive()?.kill();
-  } else expect(await promoting).toMatchObject({ code: 0 });
-  await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
-  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
-  await promoting;
-});
+test.each([false, true])(
+  '--ha skips an hour of a busy source (takeover: %s)',
+  async isTakenOver => {
+    await using ha = await HaInstances.create({ programs, size: 3 });
+    const { pair, instances } = ha;
+    await ha.settle();
+    await pair.source.etcdctl(['put', 'a', '1']);
+    await pair.untilEqual();
+    await Promise.all([
+      ...instances.map(each => each.kill()),
+      pair.source.members[0]?.stop('SIGKILL'),
+    ]);
+    for (const instance of instances) {
+      backdateOutage(instance.dataDir, 3_600);
+      ha.start(instance);
+    }
+    for (const instance of instances) await instance.until(status => status.ha !== undefined);
+    const promoting = ha.run(instances[0], ['promote', '--accept-loss']);
+    if (isTakenOver) {
+      const findActive = () =>
+        instances.find(({ output }) => output.includes('skipping revisions that'));
+      await until(() => findActive() !== undefined, 'the skip');
+      await findActive()?.kill();
+    } else expect(await promoting).toMatchObject({ code: 0 });
+    await until(async () => (await pair.ctl(['put', 'b', '2'])) === 'OK\n', 'a write');
+    expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+    await promoting;
+  },
+);
 
 test('--standby-only announces its snapshot in a dry run, and logs in to save it', async () => {
   await using pair = await startReplicating(3, { hasAuth: true });
   await pair.syncer.kill();
   const promote = async (...flags: string[]): Promise<string> => {
     await using command = new Program([
-      ...['promote', '--accept-loss', '--standby-only', '--mode=replica', '--dest-user=root:secret'],
+      ...[
+        'promote',
+        '--accept-loss',
+        '--standby-only',
+        '--mode=replica',
+        '--dest-user=root:secret',
+      ],
       ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`, ...flags],
     ]);
     expect(await command.exited(), command.stderr).toBe(0);

@@ -254,13 +254,18 @@ test('a switchover warns of an inherited CORRUPT alarm', async () => {
 });
 
 test('warns if watches could not be cancelled', async () => {
-  const standby = Object.assign(new CaughtUpStandby(0), { resetOutcome: { failure: 'permission denied' } });
+  const standby = Object.assign(new CaughtUpStandby(0), {
+    resetOutcome: { failure: 'permission denied' },
+  });
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringMatching(/permission denied.*restart/) }]);
 });
 
 test('warns if the snapshot that skips revisions has failed', async () => {
-  const standby = Object.assign(new CaughtUpStandby(0), { resetOutcome: { failure: 'full' }, jump: 7e6 });
+  const standby = Object.assign(new CaughtUpStandby(0), {
+    resetOutcome: { failure: 'full' },
+    jump: 7e6,
+  });
   const { warnings } = await promote(standby, true);
   expect(warnings).toEqual([{ text: expect.stringMatching(/7,000,000.*restart all clients/) }]);
 });

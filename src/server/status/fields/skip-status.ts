@@ -19,20 +19,29 @@ export interface SkipStatus {
   readonly sufficient: boolean;
 }
 
-export function effectOfSkip({ sufficient, method }: SkipStatus, keepsHistory = false): SkipEffect | undefined {
+export function effectOfSkip(
+  { sufficient, method }: SkipStatus,
+  keepsHistory = false,
+): SkipEffect | undefined {
   if (!sufficient) return 'falls-short';
   return method === 'snapshot' && keepsHistory ? 'cancels-idle-watches' : undefined;
 }
 
 /** Returns undefined for a skip that is quick and affects no client. */
-export function describeSkip(skip: SkipStatus, isReplica: boolean, options: PromotionOptions = {}): string | undefined {
+export function describeSkip(
+  skip: SkipStatus,
+  isReplica: boolean,
+  options: PromotionOptions = {},
+): string | undefined {
   const { outage_seconds, revisions, method, seconds } = skip;
   const effect = effectOfSkip(skip, options.skip_compaction);
   if (effect === undefined && seconds !== undefined && seconds <= BRIEF_SECONDS) return undefined;
   const after = `After an outage of ${formatSeconds(outage_seconds)}, it would`;
   const count = `${formatCount(revisions)} revisions`;
   if (effect === 'falls-short') {
-    const remedy = isReplica ? options.keep_watches && 'remove --keep-watches' : remedyForMirror(skip, options);
+    const remedy = isReplica
+      ? options.keep_watches && 'remove --keep-watches'
+      : remedyForMirror(skip, options);
     return `${after} not skip all ${count} that the primary may issue meanwhile, so clients that have seen those would need a restart.${remedy ? ` To avoid that, ${remedy}.` : ''}`;
   }
   const how = method === 'snapshot' ? ' by sending the standby a snapshot' : '';

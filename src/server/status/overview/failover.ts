@@ -85,7 +85,8 @@ function describeOutcome(status: Status, situation: Situation): Failover {
       ? `Any writes to the primary ${since} may be lost.`
       : 'Only writes that have not reached etcd-syncer would be lost.',
     ...risks.map(risk => `${capitalize(risk)}.`),
-    status.revision_skip && describeSkip(status.revision_skip, status.mode === 'replica', status.promotion_options),
+    status.revision_skip &&
+      describeSkip(status.revision_skip, status.mode === 'replica', status.promotion_options),
     options && `It would use ${options}.`,
     lacksSource(status) && FAIL_OVER,
   ];
