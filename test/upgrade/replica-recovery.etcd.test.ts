@@ -112,7 +112,7 @@ for (const [name, skipped] of Object.entries({ 'by-snapshot': 7_200_000, 'in-rou
       expect(await destination.put(`${DATA}diverged`, 'promoted')).toBeGreaterThan(skipped);
       await sample.untilReadyFor('failback');
       const plan = await sample.operate(['failback', '--dry-run']);
-      expect(plan.includes('--skip-compaction')).toBe(name === 'in-rounds');
+      expect(plan.includes('used --skip-compaction')).toBe(name === 'in-rounds');
       await sample.perform('failback');
       expect(savedValues(sample)).toEqual(['old source']);
       await expectReplicating(sample, syncer, 1);

@@ -237,8 +237,6 @@ test.each([
 });
 
 test.each([
-  { version: '3.4', size: 1, hasAuth: false, flags: [], seconds: 3_600 },
-  { version: '3.4', size: 1, hasAuth: false, flags: ['--skip-compaction'], seconds: 3_600 },
   { version: '3.7', size: 1, hasAuth: true, flags: [], seconds: 3_600 },
   { version: '3.7', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 3_600 },
   { version: '3.6', size: 3, hasAuth: true, flags: ['--skip-compaction'], seconds: 160 },

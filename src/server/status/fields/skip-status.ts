@@ -53,5 +53,5 @@ export function describeSkip(
 function remedyForMirror({ seconds = 0 }: SkipStatus, options: PromotionOptions): string {
   const inAdvance = options.skip_compaction ? 'use --mode=replica' : 'run `etcd-syncer lift`';
   // A primary that is not fenced issues further revisions during the skip.
-  return `${inAdvance} in advance, or fence the primary and promote with --bump-limit=${2 * seconds}, which delays clients by about ${formatSeconds(seconds)}`;
+  return `${inAdvance} in advance, or fence the primary and promote with --bump-limit=${2 * seconds}, which delays clients by about ${formatSeconds(seconds)} (a dry run measures it)`;
 }
