@@ -38,7 +38,6 @@ export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string
     "  3. Overwrite it with the promoted cluster's data, and keep it as that cluster's standby.",
     '',
     'Stop the clients that still use the old source: their revisions, leases and locks become invalid.',
-    'After a failover with --skip-compaction, this also writes to the promoted cluster: keys that changed only at the old source get a new revision there, with the same value and lease. The report says if that lets readers stay.',
     'Unless etcd-syncer runs with --forward-writes=false, it will forward writes from the old source, whose CAs and peer ports then grant root at the promoted cluster.',
     ...verdictLines(plan),
   ]);
