@@ -106,8 +106,6 @@ class FileHandle {
     return statsOf(this.#file);
   }
 
-  async chmod(): Promise<void> {}
-
   /** Not a crash point: these files take effect when they are renamed. */
   async sync(): Promise<void> {
     this.#file.synced = this.#file.contents;
@@ -208,6 +206,11 @@ export function stat(path: string): Promise<Stats> {
 
 export async function access(path: string): Promise<void> {
   await stat(path);
+}
+
+/** File modes are not modelled. */
+export async function chmod(path: string): Promise<void> {
+  await access(path);
 }
 
 export function utimes(path: string, _accessed: Date, modified: Date): Promise<void> {
