@@ -77,6 +77,12 @@ export class DatabaseSizes {
     return members.flatMap(({ id }) => sizes.find(size => size?.memberId === id) ?? []);
   }
 
+  /** Like `read`, for whichever members answer at --source-endpoints. */
+  async readAtEndpoints(): Promise<readonly DatabaseSize[]> {
+    const sizes = await Promise.all([...this.#endpoints].map(url => this.#readSize(url)));
+    return sizes.filter(size => size !== undefined);
+  }
+
   /**
    * Reads a member's revision and commit index from /metrics. Returns undefined if the endpoint
    * does not serve them.

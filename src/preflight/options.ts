@@ -1,4 +1,5 @@
 import type { Context } from '../config/context.ts';
+import type { WriteRate } from './write-rate.ts';
 
 export interface SourcePreflightOptions extends Context {
   readonly signal: AbortSignal;
@@ -7,4 +8,6 @@ export interface SourcePreflightOptions extends Context {
    * binding the configured ports and matching the prefixes, because `run` does both itself.
    */
   readonly isStandalone: boolean;
+  /** The rate from which `init` chose the limits. A second sample could contradict them. */
+  readonly writeRate?: WriteRate | undefined;
 }

@@ -2,7 +2,7 @@ import { type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
 import { formatBytes, formatSeconds } from '../base/util/units.ts';
 import type { Config } from '../config/options.ts';
 import { KEPT_BASES, KEPT_PERIODS } from '../history/store/retention.ts';
-import { describeRate, type WriteRate } from './write-rate.ts';
+import { describeRate, isSample, type WriteRate } from './write-rate.ts';
 
 /* Computes the disk and the limit that a source needs, as docs/sizing.md describes. It does no I/O. */
 
@@ -33,20 +33,20 @@ export interface SourceLoad {
 type Limits = Pick<Config, 'mode' | 'logMaxSize' | 'historyRetention'>;
 
 /** Returns a --log-max-size with which the retention holds, or undefined if the present one does. */
-export function raisedLogSize(
-  { logMaxSize, historyRetention }: Omit<Limits, 'mode'>,
-  { bytesPerSecond }: WriteRate,
-): string | undefined {
-  const bytes = SUGGESTED_PERIODS * historyRetention * bytesPerSecond;
-  return bytes > logMaxSize ? `${Math.ceil(bytes / GIB)}GiB` : undefined;
+export function raisedLogSize(limits: Omit<Limits, 'mode'>, rate: WriteRate): string | undefined {
+  const bytes = suggestedBytes(limits, rate);
+  return bytes > limits.logMaxSize ? `${Math.ceil(bytes / GIB)}GiB` : undefined;
 }
 
 /** @param availableBytes the free space, and what the data directory already uses */
 export function evaluateDisk(limits: Limits, load: SourceLoad, availableBytes: number): Finding {
   const { mode, logMaxSize, historyRetention } = limits;
   const { databaseBytes, writeRate } = load;
-  // The history links to the log's files. Only those that the log has dropped count against its limit.
-  const logBytes = Math.max(logMaxSize, Math.min(keptBytes(limits, writeRate), 2 * logMaxSize));
+  // The figure is for the limit that `evaluateRetention` asks for.
+  const logBytes =
+    writeRate === undefined || holdsRetention(limits, writeRate)
+      ? logMaxSize
+      : GIB * Math.ceil(suggestedBytes(limits, writeRate) / GIB);
   const copies = COPIES[mode] + (historyRetention > 0 ? COPIES.history : 0);
   const needed = logBytes + copies * (databaseBytes ?? 0) + RESERVE_BYTES;
   const [total, data] =
@@ -69,12 +69,17 @@ export function evaluateRetention(limits: Limits, rate: WriteRate | undefined): 
     ];
   const load = `the source wrote ${describeRate(rate)}`;
   const period = `a history of ${formatSeconds(limits.historyRetention)}`;
-  if (keptBytes(limits, rate) <= limits.logMaxSize)
-    return [ok(HISTORY_CHECK, `${load}, so ${period} fits into --log-max-size`)];
+  const caveat = isSample(rate) ? '; check again under its usual load' : '';
+  if (holdsRetention(limits, rate))
+    return [ok(HISTORY_CHECK, `${load}, so ${period} fits into --log-max-size${caveat}`)];
   const text = `${load}, so ${period} needs --log-max-size=${raisedLogSize(limits, rate)}`;
   return [warning(HISTORY_CHECK, 'HISTORY_SHORTENED', text)];
 }
 
-function keptBytes({ historyRetention }: Limits, rate: WriteRate | undefined): number {
-  return KEPT_PERIODS * historyRetention * (rate?.bytesPerSecond ?? 0);
+function holdsRetention({ historyRetention, logMaxSize }: Limits, rate: WriteRate): boolean {
+  return KEPT_PERIODS * historyRetention * rate.bytesPerSecond <= logMaxSize;
+}
+
+function suggestedBytes({ historyRetention }: Omit<Limits, 'mode'>, rate: WriteRate): number {
+  return SUGGESTED_PERIODS * historyRetention * rate.bytesPerSecond;
 }

@@ -4,6 +4,8 @@ import type { MemberMetrics } from '../etcd/client/member-metrics.ts';
 /** A shorter uptime may consist mostly of an import, or of catching up. */
 const MIN_UPTIME_SECONDS = 3_600;
 const SAMPLE_MS = 1_000;
+/** From this rate on, the sample decides a limit, so it is extended to even out bursts. */
+const BUSY = { bytesPerSecond: 16 * 1024, extraMs: 4_000 };
 const WAL_BYTES = 'etcd_disk_wal_write_bytes_total';
 
 /** How fast a cluster's raft log grows. */
@@ -30,12 +32,21 @@ export async function measureWriteRate(
   if (wait === undefined) return undefined;
 
   const startMs = performance.now();
-  await wait(SAMPLE_MS);
-  const after = (await readPages())
-    .find(page => page.memberId === oldest.memberId)
-    ?.value(WAL_BYTES);
-  if (after === undefined || after < before) return undefined;
-  return rateOf(after - before, (performance.now() - startMs) / 1_000);
+  const sampleAfter = async (ms: number): Promise<WriteRate | undefined> => {
+    await wait(ms);
+    const after = (await readPages())
+      .find(page => page.memberId === oldest.memberId)
+      ?.value(WAL_BYTES);
+    if (after === undefined || after < before) return undefined;
+    return rateOf(after - before, (performance.now() - startMs) / 1_000);
+  };
+  const first = await sampleAfter(SAMPLE_MS);
+  const isBusy = first !== undefined && first.bytesPerSecond >= BUSY.bytesPerSecond;
+  return isBusy ? await sampleAfter(BUSY.extraMs) : first;
+}
+
+export function isSample({ seconds }: WriteRate): boolean {
+  return seconds < MIN_UPTIME_SECONDS;
 }
 
 function rateOf(bytes: number, seconds: number): WriteRate {

@@ -19,7 +19,7 @@ test.each([
   [{ mode: 'replica' }, 100, 25],
   [{ mode: 'replica', ...DAY }, 1, 49],
   [DAY, 1, 57],
-  [DAY, 100, 65],
+  [DAY, 100, 249],
   [{ ...DAY, logMaxSize: '200GiB' }, 100, 249],
 ])('with %j, 4 GiB of data and %d GiB of writes a day need %d GiB', (flags, writes, needed) => {
   const load = { databaseBytes: 4 * GIB, writeRate: perDay(writes) };
@@ -48,6 +48,13 @@ test('a limit that would shorten the history draws a warning, which names one th
   expect(findingsWith({})).toEqual([]);
 });
 
+test('a limit that only a sample supports comes with the advice to check again', () => {
+  const textAfter = (seconds: number) =>
+    evaluateRetention(loadConfig(DAY, {}), { bytesPerSecond: 200, seconds })[0]?.text;
+  expect(textAfter(1)).toContain('check again');
+  expect(textAfter(7_200)).not.toContain('check again');
+});
+
 type Member = readonly [id: number, uptime: number, walBytes: number];
 
 test.each<[string, Member[], Member[], number | undefined]>([
@@ -69,6 +76,7 @@ test.each<[string, Member[], Member[], number | undefined]>([
     ],
     500,
   ],
+  ['a longer sample at a busy one', [[1, 60, 0]], [[1, 61, 1e6]], 200_000],
   ['unknown if that restarts', [[1, 60, 9e9]], [[1, 0, 0]], undefined],
   ['unknown without metrics', [], [], undefined],
 ])('the write rate is %s', async (_, before, after, expected) => {

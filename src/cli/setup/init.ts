@@ -134,7 +134,7 @@ async function checkAndReport(
     if (isProblem || SIZING_CHECKS.includes(finding.check)) printFinding(finding);
   };
   for (const finding of configWarnings(loaded, process.env)) onFinding(finding);
-  const findings = await runChecks(config, onFinding);
+  const findings = await runChecks(config, onFinding, facts.source.writeRate);
   const isReady = findings.every(({ state }) => state !== 'error');
 
   await print([

@@ -5,6 +5,7 @@ import { formatCountOf } from '../../base/util/units.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
 import type { Config } from '../../config/options.ts';
 import { configWarnings } from '../../config/warnings.ts';
+import type { WriteRate } from '../../preflight/write-rate.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions, settingsOf } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
@@ -72,12 +73,13 @@ export function preflightCommand(parent: Command): void {
 export async function runChecks(
   config: Config,
   onFinding: (finding: Finding) => void,
+  writeRate?: WriteRate,
 ): Promise<Finding[]> {
   const logger = stderrLogger(config);
   const signal = interruptSignal('interrupted before all checks had run');
   const findings: Finding[] = [];
   const options = { config, environment: process.env, logger, signal, isStandalone: true };
-  for await (const finding of modeOf(config).preflight(options)) {
+  for await (const finding of modeOf(config).preflight({ ...options, writeRate })) {
     signal.throwIfAborted();
     onFinding(finding);
     findings.push(finding);

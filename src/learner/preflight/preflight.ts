@@ -96,7 +96,7 @@ async function* checkSourceCluster(
 
 /** Checks the room in the source's quota, and on this host's disk. */
 async function checkSpace(
-  { config, signal, isStandalone }: SourcePreflightOptions,
+  { config, signal, isStandalone, writeRate: known }: SourcePreflightOptions,
   { sizes }: SourceAccess,
   { members }: ClusterView,
 ): Promise<readonly Finding[]> {
@@ -104,7 +104,7 @@ async function checkSpace(
   const wait = isStandalone ? (ms: number) => pause(ms, signal) : undefined;
   const [quota, writeRate] = await Promise.all([
     checkSourceSpace(sizes, members, signal),
-    config.historyRetention > 0 ? measureWriteRate(() => sizes.pages(members), wait) : undefined,
+    config.historyRetention > 0 ? (known ?? measureWriteRate(() => sizes.pages(members), wait)) : undefined,
   ]);
   const [largest] = await readSizes(sizes, members);
   const snapshot = await collectFindings('snapshot space', async () =>

@@ -25,6 +25,7 @@ import {
   checkOtherSyncers,
   checkRequestLimits,
 } from './destination.ts';
+import { checkDestinationQuota, QUOTA_CHECK } from './quota.ts';
 
 /*
  * Preflight checks change nothing in either cluster, and yield each finding as soon as it is known.
@@ -73,12 +74,13 @@ export async function* mirrorPreflight(
 }
 
 async function* checkDestination(
-  { config, signal }: SourcePreflightOptions,
+  options: SourcePreflightOptions,
   source: EtcdClient | undefined,
   destination: EtcdClient,
   tls: TlsSource,
   identity: SourceIdentity | undefined,
 ): AsyncGenerator<Finding> {
+  const { config, signal, isStandalone } = options;
   const urls = ownEndpoints('dest', config).map(url =>
     url.includes('://') ? url : `http://${url}`,
   );
@@ -122,6 +124,9 @@ async function* checkDestination(
       checkOtherSyncers(config, source, destination, sourceId),
     );
   }
+  // In the service's log, DEST_NOSPACE means that the alarm has been raised.
+  if (isStandalone && source !== undefined && hasRevisions(config.source))
+    yield* await collectFindings(QUOTA_CHECK, () => checkDestinationQuota(options, urls, tls));
   yield* await collectFindings('limits', () => checkRequestLimits(config, source, destination));
   if (config.source !== 'raft') {
     const text = `--source=${config.source} does not compact the destination: start its members with --auto-compaction-retention`;

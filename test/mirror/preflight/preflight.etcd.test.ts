@@ -158,6 +158,7 @@ describe('preflight', () => {
       'destination health': 'ok',
       'destination rights': 'ok',
       'destination contents': 'ok',
+      'destination quota': 'ok',
       revisions: 'DEST_REVISION_LOW',
       'other etcd-syncers': 'ok',
       'limit of operations': 'ok',
