@@ -3,7 +3,9 @@ import type { TimelineFolder } from '../../src/history/store/layout.ts';
 import {
   filesUpTo,
   isBaseDue,
+  isLastPart,
   nextRemoval,
+  orphanedSwitchover,
   reserveBytes,
   type Usage,
 } from '../../src/history/store/retention.ts';
@@ -121,4 +123,16 @@ test('a base is due after half the period or a quarter of the limit, unless the 
   expect([49, 50].map(nowMs => isBaseDue(timeline([0], 9), nowMs, LIMITS))).toEqual([false, true]);
   expect(isBaseDue(timeline([0], 9, [0, 3, 6]), 9, LIMITS)).toBe(true);
   expect(isBaseDue(timeline([9], 9), 1_000, LIMITS)).toBe(false);
+});
+
+test('a timeline that awaits its base after a switchover is lost with the previous one', () => {
+  const [previous, waiting] = [timeline([0], 990), switched(990)];
+  expect(isLastPart([previous, waiting])).toBe(true);
+  expect(isLastPart([timeline([0, 500], 990), waiting])).toBe(false);
+  expect(orphanedSwitchover([previous, waiting])).toBeUndefined();
+  expect(orphanedSwitchover([waiting])).toBe(waiting.switchover);
+
+  const inherited = { ...waiting, ...timeline([990], 999) };
+  expect(isLastPart([previous, inherited])).toBe(false);
+  expect(orphanedSwitchover([inherited])).toBeUndefined();
 });

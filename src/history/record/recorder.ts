@@ -16,9 +16,12 @@ import {
 import {
   filesUpTo,
   firstIndexOf,
+  hasSnapshot,
   isBaseDue,
+  isLastPart,
   type Limits,
   nextRemoval,
+  orphanedSwitchover,
   type Removal,
   reserveBytes,
   sizeLimit,
@@ -36,6 +39,7 @@ const MAINTENANCE_MS = 1_000;
 /** A retry may cost the source a snapshot. */
 const BACKOFF = { firstMs: 5_000, maxMs: 30 * 60_000 };
 const DISK_FULL = 'the disk of --data-dir is nearly full';
+const NOT_RECORDING = `no history is being recorded, because ${DISK_FULL}`;
 
 export interface RecorderOptions extends Limits {
   readonly root: string;
@@ -166,15 +170,17 @@ export class HistoryRecorder {
     const usage = await this.#prune(awaitsBase);
     if (tap === undefined || tap.dir !== dir) return;
     const current = usage.timelines.find(each => each.dir === dir);
+    const hasRoom = usage.freeBytes >= reserveBytes(0);
     if (current === undefined) {
       if (!this.#mayRetry) return;
-      if (usage.freeBytes >= reserveBytes(0)) tap.start();
-      else this.#failure = `no history is being recorded, because ${DISK_FULL}`;
+      if (hasRoom) tap.start();
+      else this.#failure = NOT_RECORDING;
       return;
     }
     await storeFacts(current, tap);
     if (awaitsBase || !this.#mayRetry) return;
-    this.#bases.startDueWork(usage, current, tap);
+    if (hasRoom || usage.timelines.some(hasSnapshot)) this.#bases.startDueWork(usage, current, tap);
+    else this.#failure = NOT_RECORDING;
     if (!this.#bases.isBusy && current.bases.length > 0) this.#failure = undefined;
   }
 
@@ -184,6 +190,11 @@ export class HistoryRecorder {
       const unused = usage.timelines.flatMap(each =>
         filesUpTo(each, firstIndexOf(each, awaitsBase)),
       );
+      const orphan = orphanedSwitchover(usage.timelines);
+      if (orphan !== undefined) {
+        await this.#bases.cancel();
+        unused.push(orphan);
+      }
       for (const { path } of unused) await rm(path, { force: true });
       if (unused.length > 0) continue;
       this.#usage = usage;
@@ -228,7 +239,8 @@ export class HistoryRecorder {
 
     const cause =
       reason === 'limit' ? `it exceeded --log-max-size (${formatBytes(maxBytes)})` : DISK_FULL;
-    const text = `${isAll ? 'the whole' : 'the oldest part of the'} history was deleted, because ${cause}`;
+    const part = isLastPart(usage.timelines) ? 'the whole' : 'the oldest part of the';
+    const text = `${part} history was deleted, because ${cause}`;
     this.#shortened = { text, untilMs: (next?.timeMs ?? timeline.endMs) + retentionMs };
     errors.report(new SyncerError('HISTORY_SHORTENED', text));
     if (isAll) this.#pause(text);

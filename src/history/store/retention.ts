@@ -1,4 +1,4 @@
-import { filesAfter, type StoredFile, type TimelineFolder } from './layout.ts';
+import { awaitedSwitchover, filesAfter, type StoredFile, type TimelineFolder } from './layout.ts';
 
 /*
  * Decides what the history keeps. A "part" is a base with the entries up to the next base. Giving
@@ -89,6 +89,17 @@ export function nextRemoval(usage: Usage, { retentionMs, maxBytes }: Limits): Re
     return { timeline, reason: 'disk' };
   const limit = sizeLimit(timelines, isOnlyPart ? MAX_OVERRUN * maxBytes : maxBytes);
   return bytes > limit ? { timeline, reason: 'limit' } : undefined;
+}
+
+/** True if nothing can be restored once the oldest part is gone. */
+export function isLastPart(timelines: readonly TimelineFolder[]): boolean {
+  const [oldest, ...later] = timelines;
+  return (oldest?.bases.length ?? 0) <= 1 && snapshotsOf(later).length === 0;
+}
+
+/** Returns a switchover that can no longer lead to a base, because the timeline before it is gone. */
+export function orphanedSwitchover([oldest]: readonly TimelineFolder[]): StoredFile | undefined {
+  return oldest && awaitedSwitchover(oldest);
 }
 
 /** True if a switchover began the timeline, but the old source went on instead of the new one. */
