@@ -1,8 +1,9 @@
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { Logger } from '../../src/base/logger.ts';
 import { PromotionPrinter } from '../../src/cli/promote/promotion-printer.ts';
-import { ServiceTasks } from '../../src/cli/terminal/progress.ts';
+import { currentTasks, ServiceTasks } from '../../src/cli/terminal/progress.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
+import { useFakeClock } from '../kit/clock.ts';
 
 const STEPS: readonly Partial<PromotionStatus>[] = [
   { step: 'asking the source' },
@@ -88,4 +89,15 @@ test("a failover that ends a rehearsal says so, and shows the service's figures"
   printer.show({ step: 'draining' } as PromotionStatus, 8_000);
   expect(written[0]).toContain('[#####-----] sending: 4 s left');
   expect(written[1]).toContain('✓ ending the rehearsal, 8.0 s');
+});
+
+test('a step is no longer reported as running once clients can switch', async () => {
+  useFakeClock();
+  using steps = new PromotionPrinter({ isTTY: true, write: () => true }, {} as Logger);
+  const status = { step: 'ending replication', warnings: [], hindrances: [] };
+  steps.show(status as unknown as PromotionStatus);
+  await vi.advanceTimersByTimeAsync(6_000);
+  expect(currentTasks()).toHaveLength(1);
+  steps.show({ ...status, complete: false } as unknown as PromotionStatus);
+  expect(currentTasks()).toEqual([]);
 });

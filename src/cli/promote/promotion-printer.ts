@@ -60,9 +60,9 @@ export class PromotionPrinter implements Disposable {
       this.#task?.[Symbol.dispose]();
       this.#task = startTask(describeStep(step));
     }
-    if (promotion.progress !== undefined || step === 'settling leases')
-      this.#task?.[Symbol.dispose]();
     const isOpenToClients = complete !== undefined;
+    if (promotion.progress !== undefined || step === 'settling leases' || isOpenToClients)
+      this.#task?.[Symbol.dispose]();
     // `complete` is set, to true or false, once clients can switch. Announce that only when it
     // happens during this command, not for a promotion that had finished earlier.
     if (isOpenToClients && this.#wasOpenToClients === false && !promotion.promoted_before)

@@ -104,7 +104,9 @@ async function checkSpace(
   const wait = isStandalone ? (ms: number) => pause(ms, signal) : undefined;
   const [quota, writeRate] = await Promise.all([
     checkSourceSpace(sizes, members, signal),
-    config.historyRetention > 0 ? (known ?? measureWriteRate(() => sizes.pages(members), wait)) : undefined,
+    config.historyRetention > 0
+      ? (known ?? measureWriteRate(() => sizes.pages(members), wait))
+      : undefined,
   ]);
   const [largest] = await readSizes(sizes, members);
   const snapshot = await collectFindings('snapshot space', async () =>

@@ -110,12 +110,13 @@ export class UndoRequests implements UndoApi {
   async #assess(waiting: WaitingPromotion, request: PromotionRequest): Promise<void> {
     await this.#refuseForKubernetes(request);
     await this.#controller.rehearsals.review();
-    const { promotion, warnings } = await this.planFailover(request.standbyId);
+    const { promotion, adoption, warnings } = await this.planFailover(request.standbyId);
     const restarts = await warnOfRestarts(this.#controller.store.current, promotion);
     const { received = 0, committed = 0 } = this.#controller.direction?.status().positions ?? {};
     waiting.finishDryRun({
       cluster_id: formatId(promotion.source),
       destination: this.#controller.store.current.config.standbyPeers.join(),
+      client_urls: adoption?.real.flatMap(({ clientUrls }) => clientUrls) ?? [],
       warnings: [DISCARDS].concat(warnings, restarts ?? []).map(text => ({ text })),
       ...{ received, committed, confirmed: committed },
     });

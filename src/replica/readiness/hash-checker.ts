@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import { type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import { findRevisionDifference } from '../core/readiness.ts';
@@ -192,6 +193,7 @@ export class HashChecker {
     members: readonly Member[],
     catchUp: (member: Member) => Promise<void>,
   ): Promise<string | undefined> {
+    using _ = startTask("comparing the hashes of the standby's members");
     const hashAll = async (revision: number): Promise<Hash[]> => {
       await Promise.all(members.map(catchUp));
       const { standby } = this.#options;

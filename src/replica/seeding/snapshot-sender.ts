@@ -96,7 +96,7 @@ export class SnapshotSender {
     const { bytes } = database;
     const store = encodeV2Store(members, clusterVersion, removed);
     using task = startTask(
-      `sending a snapshot to standby member ${to.id.toString(16)}`,
+      `sending a snapshot to standby member ${to.name || to.id.toString(16)}`,
       'bytes',
       bytes,
     );

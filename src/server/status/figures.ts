@@ -91,6 +91,11 @@ export function hasLostSource(status: Status): boolean {
   return status.source.cluster_id !== '0' && (!isConnected(status) || isSilent(status));
 }
 
+/** A replica reports its position only to a leader. Until then, `lag` counts the whole log. */
+export function isBacklogKnown({ replica, positions }: Status): boolean {
+  return replica?.leading !== false || positions.confirmed > 0;
+}
+
 /** False if a lag of zero would only mean that nothing is being measured. */
 export function isLagKnown(status: Status): boolean {
   const { lag, phase, source } = status;

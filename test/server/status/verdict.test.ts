@@ -33,6 +33,19 @@ describe('the verdict', () => {
     expect(detail).toBe('1 entry is pending, the oldest for 3 ms.');
   });
 
+  test('does not count the whole log as pending after a restart without the source', () => {
+    const detailWith = (confirmed: number) =>
+      verdictOf({
+        ...healthy,
+        source: { ...healthy.source, silent_seconds: 60 },
+        positions: { ...healthy.positions, confirmed },
+        lag: { entries: 900 - confirmed, bytes: 9, seconds: 0 },
+        replica: { leading: false, term: 1, index: 0, committed: 0, compared: 0, members: [] },
+      }).detail;
+    expect(detailWith(0)).toContain('The backlog is not known');
+    expect(detailWith(800)).toContain('100 entries are pending');
+  });
+
   test('warns while the ZooKeeper digest differs', () => {
     const zookeeper = { digest_differs: true } as NonNullable<Status['zookeeper']>;
     expect(verdictOf({ ...healthy, zookeeper })).toMatchObject({

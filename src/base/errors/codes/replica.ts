@@ -124,7 +124,7 @@ export const REPLICA_ERRORS = {
     what: 'etcd-syncer could not compare the revisions or hashes of source and standby. Until it succeeds, a difference would go undetected.',
     why: 'A peer URL of the source or the standby does not answer requests for /members/hashkv, or the source does not serve reads at --source-endpoints.',
     action:
-      "Test the URL in the message from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the source advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/networks.md).",
+      "After a start or a switchover, wait a few seconds for the first check. If the message has a URL, test it from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the source advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/networks.md).",
     effect: 'reported',
     appliesTo: ['replica'],
   },

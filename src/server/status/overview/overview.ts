@@ -2,7 +2,7 @@ import type { Configuration } from '../../../base/model/configuration.ts';
 import { formatEntries, formatSeconds } from '../../../base/util/units.ts';
 import { outcomeOf } from '../../promotion/outcome.ts';
 import { findOldSourceProblem, OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
-import { configurationIn, hasLostSource, isLagKnown } from '../figures.ts';
+import { configurationIn, hasLostSource, isBacklogKnown, isLagKnown } from '../figures.ts';
 import { fallbackPaths } from '../paths.ts';
 import { askActive, isUndoing, type Situation, situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
@@ -185,7 +185,8 @@ function describeData(
   // `as_of` trails the lag by up to one poll. To give both durations would show a contradiction,
   // so the age is given only where the lag does not account for it.
   const seconds = Math.max(0, (nowMs - Date.parse(as_of)) / 1_000);
-  const pending = lag.entries > 0 && `${formatEntries(lag.entries)} to apply`;
+  const pending =
+    lag.entries > 0 && isBacklogKnown(status) && `${formatEntries(lag.entries)} to apply`;
   if (lost || seconds > lag.seconds + FRESH_SECONDS + (status.source.heartbeat_seconds ?? 0)) {
     const backlog = pending && `It has ${pending}; the lag counts only from their arrival.`;
     const detail = sentences(`That is ${formatSeconds(seconds)} ago.`, lost, backlog);

@@ -20,6 +20,7 @@ import {
   figureFilter,
   hasLearner,
   isConnected,
+  isBacklogKnown,
   isLagKnown,
   isSilent,
   POSITIONS,
@@ -262,7 +263,7 @@ function isReachedBySource(status: Status): boolean {
 
 function describeLag(status: Status): string {
   const { lag } = status;
-  if (lag.entries === 0 && !isLagKnown(status)) return 'unknown';
+  if (!isBacklogKnown(status) || (lag.entries === 0 && !isLagKnown(status))) return 'unknown';
   return `${formatEntries(lag.entries)}, ${formatBytes(lag.bytes)}, ${lag.seconds.toFixed(3)} s`;
 }
 

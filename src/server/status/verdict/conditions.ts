@@ -22,7 +22,14 @@ import {
   findOldSourceProblem,
   RECENT_WRITE_MS,
 } from '../fields/old-source-status.ts';
-import { configurationIn, hasLearner, hasLostSource, isConnected, isSilent } from '../figures.ts';
+import {
+  configurationIn,
+  hasLearner,
+  hasLostSource,
+  isBacklogKnown,
+  isConnected,
+  isSilent,
+} from '../figures.ts';
 import type { Condition, ConditionName, Status } from '../status.ts';
 import { recentRollback } from './switchover-verdict.ts';
 
@@ -169,10 +176,10 @@ function findRefusal({ failover }: Status): Finding | undefined {
 
 function checkLag(status: Status): ReturnType<Check> {
   const { lag, phase } = status;
-  if (lag.seconds > LAG_WARNING_SECONDS) return [unmet(describeBacklog(lag))];
+  if (lag.seconds > LAG_WARNING_SECONDS) return [unmet(describeBacklog(status))];
   if (phase !== 'replicating') return [unmet('it has not caught up')];
   if (hasLostSource(status)) return [unknown('the lag cannot be measured without the source')];
-  return [met(describeBacklog(lag))];
+  return [met(describeBacklog(status))];
 }
 
 function checkKeys(status: Status): ReturnType<Check> {
@@ -350,7 +357,9 @@ function inRetrospect(warning: string): string {
     .replace(/^clients are still /, 'at the promotion, clients were still ');
 }
 
-export function describeBacklog({ entries, seconds }: Status['lag']): string {
+export function describeBacklog(status: Status): string {
+  if (!isBacklogKnown(status)) return 'the backlog is not known until the standby has a leader';
+  const { entries, seconds } = status.lag;
   if (entries === 0)
     return 'the destination has every entry that the source is known to have committed';
   return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} pending, the oldest for ${formatSeconds(seconds)}`;

@@ -176,7 +176,7 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   if (switchover !== undefined) return assessSwitchover(switchover);
   const fault = REPLICATION_PHASES.includes(phase) && !isConnecting ? findFault(status) : undefined;
   if (fault !== undefined)
-    return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(lag))}.` };
+    return { ...fault, state: 'bad', detail: `${capitalize(describeBacklog(status))}.` };
   if (phase === 'catching-up' && status.bootstrap !== undefined)
     return { ...assessBootstrap(status.bootstrap), side: 'source' };
   if (phase === 'catching-up' && status.replica?.members.some(needsSnapshot)) {
@@ -358,9 +358,10 @@ function blockedFault({ replica }: Status): Fault {
 }
 
 /** Assesses replication that is keeping up. Whether that is good depends on the conditions. */
-function assessReplicating({ lag, destination, v2_keys }: Status): Assessment {
+function assessReplicating(status: Status): Assessment {
+  const { destination, v2_keys } = status;
   const detail = [
-    `${capitalize(describeBacklog(lag))}.`,
+    `${capitalize(describeBacklog(status))}.`,
     ...(v2_keys === undefined ? [] : ['Keys of the v2 API are not replicated.']),
     ...(destination.merged === true ? [MERGED] : []),
   ].join(' ');
