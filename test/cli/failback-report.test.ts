@@ -23,6 +23,12 @@ test("the plan distinguishes an old source without clients' writes from an unwat
   );
 });
 
+test('the plan counts the revisions of the old source that the service has not dated', () => {
+  const textAt = (revision: number) => mirrorPlanText({ ...PLAN, revision }, { state: 'writable' });
+  expect(textAt(7)).toContain('has 2 revisions of unknown time');
+  expect(textAt(5)).not.toContain('unknown time');
+});
+
 test.each([
   [10, true],
   [600, false],

@@ -89,9 +89,14 @@ async function failBackReplica(flags: Record<string, unknown> & FailbackFlags): 
     flags.abort !== true && hasFailedBack(status)
       ? { outcome: 'completed', ...(latest && { failback: latest }) }
       : await carryOut(running, latest, flags);
-  const { outcome, failback } = result;
+  const { outcome, failback, plan } = result;
+  // A repeated command has no plan.
+  const initialCluster =
+    outcome === 'completed' && plan === undefined
+      ? (await fetchStatus(running)).replica?.initial_cluster
+      : plan?.old_source.initial_cluster;
   printResult(flags, { url: running.url, ...result }, () =>
-    failback ? endText(failback, result.plan) : '',
+    failback ? endText(failback, initialCluster) : '',
   );
   const wanted = flags.abort === true ? ['rolled-back'] : ['ready', 'completed'];
   return wanted.includes(outcome);

@@ -81,6 +81,9 @@ async function carryOut(
   if (!plan.already_prepared)
     await confirm(`Overwrite cluster ${plan.old_source.cluster_id}?`, flags);
   const prepared = await prepare(pair, plan, loaded, signal);
+  // If this command is interrupted, the next one does not know the folder.
+  if (prepared.saved)
+    process.stderr.write(`The old source's data is in ${printable(prepared.saved.folder)}\n`);
   const obstacle = await followReversal(pair, readService, signal);
   if (obstacle === undefined) return { ...prepared, reversed: true, next_steps: LAST_STEPS };
   process.stderr.write(

@@ -30,7 +30,7 @@ export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string
   const { old_source: old } = plan;
   return textOf([
     ...clusterLines(plan),
-    ...writeLines(watched),
+    ...writeLines(plan, watched),
     '',
     'A failback will:',
     `  1. Fence the old source, with virtual members at ${old.virtual_peer_urls.join(', ')}.`,
@@ -45,7 +45,7 @@ export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string
 
 export function endText(
   { from, to, saved, error, fenced }: FailbackStatus,
-  plan?: FailbackCheck,
+  initialCluster?: string,
 ): string {
   if (saved === undefined)
     return textOf([
@@ -63,7 +63,7 @@ export function endText(
     saved.watches_continue
       ? `Watches at cluster ${from} continue, but may keep a key that only it had. Restart the clients that wrote there: their leases and locks may be invalid. Also restart those that watch a leader key. A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`
       : `Restart every client that stayed at cluster ${from}: its cached revisions, leases and locks may be invalid.`,
-    ...initialClusterAdvice(from, plan?.old_source.initial_cluster),
+    ...initialClusterAdvice(from, initialCluster),
     'To move the primary back, run `etcd-syncer switchover`.',
   ]);
 }
@@ -85,7 +85,7 @@ export function mirrorPlanText(plan: MirrorFailbackPlan, watched?: OldSourceStat
   return textOf([
     ...clusterLines(plan),
     ...(plan.promoted_at === undefined ? [] : [`Promoted at: ${plan.promoted_at}`]),
-    ...(plan.already_prepared ? [] : writeLines(watched)),
+    ...(plan.already_prepared ? [] : writeLines(plan, watched)),
     ...(plan.blockers.length === 0 ? ['', ...intent] : []),
     ...verdictLines(plan),
   ]);
@@ -128,10 +128,20 @@ export function lastWriteLines(watched: OldSourceStatus | undefined): readonly s
   ];
 }
 
-function writeLines(watched: OldSourceStatus | undefined): readonly string[] {
+function writeLines(
+  { revision = 0, common_revision = revision }: FailbackCheck | MirrorFailbackPlan,
+  watched: OldSourceStatus | undefined,
+): readonly string[] {
+  // The service sees a write only some seconds later, and none from before the promotion.
+  const undated = watched?.last_client_write_at === undefined ? revision - common_revision : 0;
   const problem = watched && findOldSourceProblem(watched, Date.now());
   return [
     ...lastWriteLines(watched),
+    ...(undated > 0
+      ? [
+          `The old source has ${formatCountOf(undated, 'revision')} of unknown time after the common one. If that number grows, a client still writes there or leases are expiring.`,
+        ]
+      : []),
     ...(problem?.state === 'bad'
       ? [
           'Warning: clients have written to the old source in the last five minutes. Move them first.',

@@ -5,6 +5,7 @@ import { FAILBACK_WRITER, stageOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
+import { remainingGrace } from '../../clusters/inherited-leases/grace.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { STATES } from '../guards/state-table.ts';
@@ -94,9 +95,12 @@ function hasSameFilter(clusters: Clusters, config: Config, reverse: Config): boo
 
 export function checkpointWarnings({ old, promoted }: Clusters): readonly string[] {
   const record = checkpointBetween(old, promoted);
+  const graceSeconds = graceLeftIn(record);
   return [
+    graceSeconds > 0 &&
+      `a failback now ends the promotion's --lease-grace ${graceSeconds} s early, and clients that have not reached the promoted cluster can lose their leased keys one TTL later: wait that long unless all have moved`,
     record?.opening?.areLeasesSettled === false &&
-      'the promotion has not finished revoking unused leases: after a failback now, they expire only after --lease-ttl-floor',
+      'the promotion has not finished revoking unused leases: after a failback now, those that still have a raised TTL expire only after --lease-ttl-floor',
     !isWholeCopy(record) &&
       'the standby was promoted with incomplete data: keys that it never received are deleted at the old source, and remain only in the saved snapshot',
     record?.keepsForeign === true &&
@@ -107,6 +111,12 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
         each => `${nameOf(each)} is replicated to the old source: stop that if the keys overlap`,
       ),
   ].filter(text => text !== false);
+}
+
+function graceLeftIn(record: Checkpoint | undefined): number {
+  const opening = record?.opening;
+  if (opening?.areLeasesSettled !== false) return 0;
+  return Math.ceil(remainingGrace(opening, opening.openMs ?? opening.atMs).leaseGrace);
 }
 
 /**

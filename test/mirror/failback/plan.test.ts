@@ -10,6 +10,7 @@ import {
   reverseCheckpoint,
 } from '../../../src/mirror/failback/plan.ts';
 import { reverseConfig } from '../../../src/mirror/failback/reverse-options.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 
 const config = loadConfig({}, {});
 const reverse = reverseConfig(config);
@@ -89,4 +90,14 @@ test('stores the saved revision in a format that earlier releases refuse', () =>
   const bytes = encodeCheckpoint({ ...REVERSE, source: 'watch' });
   expect(JSON.parse(Buffer.from(bytes).toString())).toMatchObject({ format: 5, saved_revision: 7 });
   expect(decodeCheckpoint(bytes)).toEqual({ ...REVERSE, source: 'watch' });
+});
+
+test('the plan says how much of a lease grace the failback would cut off', () => {
+  useFakeClock();
+  const warningsAfter = (ms: number) => {
+    const promoted = promotedAt(Date.now() - ms, { leaseGrace: 180, areLeasesSettled: false });
+    return checkpointWarnings(clusters([], [from(A, promoted)])).join();
+  };
+  expect(warningsAfter(60_000)).toContain('--lease-grace 120 s early');
+  expect(warningsAfter(180_000)).not.toContain('--lease-grace');
 });
