@@ -1,14 +1,14 @@
 import type { Logger } from '../../base/logger.ts';
 import type { PromotionStep } from '../../base/model/promotion-step.ts';
-import { type StepProgress, stepProgress } from '../../server/promotion/types.ts';
+import type { StepProgress } from '../../server/promotion/types.ts';
+import { StepMeter } from './step-meter.ts';
 
 /** Tracks and logs a promotion's current step, and how far that step has got. */
 export class StepTracker {
   readonly #logger: Logger;
   readonly #isDryRun: boolean;
   #current: PromotionStep = 'asking the source';
-  #startedMs = 0;
-  #progress: StepProgress | undefined;
+  #meter = new StepMeter();
 
   constructor(logger: Logger, isDryRun: boolean) {
     this.#logger = logger;
@@ -20,14 +20,13 @@ export class StepTracker {
   }
 
   get progress(): StepProgress | undefined {
-    return this.#progress;
+    return this.#meter.progress;
   }
 
   enter(step: PromotionStep): void {
     if (step === this.#current && step !== 'asking the source') return;
     this.#current = step;
-    this.#startedMs = performance.now();
-    this.#progress = undefined;
+    this.#meter = new StepMeter();
     this.#logger.info({ step, dry_run: this.#isDryRun }, 'promotion');
   }
 
@@ -36,6 +35,6 @@ export class StepTracker {
   }
 
   readonly onProgress = (done: number, total: number): void => {
-    this.#progress = stepProgress(done, total, (performance.now() - this.#startedMs) / 1_000);
+    this.#meter.report(done, total);
   };
 }

@@ -292,18 +292,13 @@ export interface StepProgress {
   readonly total: number;
   /** undefined = no estimate yet. */
   readonly seconds_left?: number;
-}
-
-/** Estimates the remaining time from the rate so far. */
-export function stepProgress(done: number, total: number, seconds: number): StepProgress {
-  if (done === 0) return { done, total };
-  const left = Math.max(0, total - done);
-  return { done, total, seconds_left: Math.ceil((left * seconds) / done) };
+  readonly stalled?: true;
 }
 
 /** Formats progress as "40,000 of 100,000, 6 s left". */
-export function describeStepProgress({ done, total, seconds_left: left }: StepProgress): string {
+export function describeStepProgress({ done, total, seconds_left: left, stalled }: StepProgress): string {
   const text = `${formatCount(done)} of ${formatCount(total)}`;
+  if (stalled) return `${text}, stalled`;
   return left === undefined ? text : `${text}, ${left} s left`;
 }
 

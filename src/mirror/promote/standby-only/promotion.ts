@@ -17,12 +17,7 @@ import { LeaseWatch } from '../../../clusters/inherited-leases/lease-watch.ts';
 import type { Context } from '../../../config/context.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import type { Promotion } from '../../../server/promotion/queue.ts';
-import {
-  type PromotionRequest,
-  type PromotionStatus,
-  type StepProgress,
-  stepProgress,
-} from '../../../server/promotion/types.ts';
+import type { PromotionRequest, PromotionStatus } from '../../../server/promotion/types.ts';
 import { refuseForKubernetes } from '../../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
@@ -40,6 +35,7 @@ import { PromotionReadiness } from '../readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
 import { findAlarm } from '../standby-facts.ts';
 import { outcomeForClients } from '../verdict.ts';
+import { StepMeter } from '../step-meter.ts';
 import { findInstance } from './find-instance.ts';
 import { LeftoverSearch } from './leftovers.ts';
 import { type PromotionLock, tryLock } from './lock.ts';
@@ -75,8 +71,7 @@ export class StandbyOnlyPromotion {
   readonly #cancelled = new AbortController();
   readonly #startedMs = performance.now();
   #step: PromotionStep = 'checking';
-  #stepStartedMs = 0;
-  #progress: StepProgress | undefined;
+  #meter = new StepMeter();
   /** The checkpoint key as last read. */
   #stored: StoredRecord | undefined;
   #found = { knowsKeys: true, leases: 0 };
@@ -122,7 +117,7 @@ export class StandbyOnlyPromotion {
       };
     return {
       step: this.#step,
-      progress: this.#progress,
+      progress: this.#meter.progress,
       dry_run: this.#request.dryRun,
       cluster_id: clusterId.toString(16),
       destination: this.#context.config.destEndpoints.join(),
@@ -432,7 +427,7 @@ export class StandbyOnlyPromotion {
     const { clusterId: sourceId, checkpoint } = this.#record;
     const onProgress = (done: number, total: number): void => {
       if (done === 0) this.#enter('raising the raft index');
-      this.#progress = stepProgress(done, total, (performance.now() - this.#stepStartedMs) / 1_000);
+      this.#meter.report(done, total);
     };
     const { facts } = this.#readiness;
     const isRaft = (checkpoint?.source ?? 'raft') === 'raft';
@@ -509,13 +504,12 @@ export class StandbyOnlyPromotion {
   }
 
   readonly #onProgress = (done: number, total: number): void => {
-    this.#progress = stepProgress(done, total, (performance.now() - this.#stepStartedMs) / 1_000);
+    this.#meter.report(done, total);
   };
 
   #enter(step: PromotionStep): void {
     this.#step = step;
-    this.#stepStartedMs = performance.now();
-    this.#progress = undefined;
+    this.#meter = new StepMeter();
   }
 
   /** A promotion waits for a destination that is down or full. A dry run reports that instead. */
