@@ -25,6 +25,7 @@ import { encodeName } from '../core/claim.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { MemberViews } from './member-views.ts';
+import { warnOfStragglers } from './stragglers.ts';
 import { NeutralLink } from './neutral-link.ts';
 
 const POLL_MS = 25;
@@ -113,8 +114,11 @@ export class Adopter {
     await this.#pollUntil(advance, (member, until) => this.#read(member, until), signal);
   }
 
-  /** Resolves once the cluster has no virtual members, and would have none after a power loss. */
-  async release(signal: AbortSignal): Promise<void> {
+  /**
+   * Resolves once the cluster has no virtual members, and would have none after a power loss.
+   * Returns the minority that has not confirmed this yet.
+   */
+  async release(signal: AbortSignal): Promise<readonly Member[]> {
     const durable = new Set<bigint>();
     const poll = async (member: Member, until: AbortSignal): Promise<void> => {
       const hasReleased = async (): Promise<boolean> =>
@@ -134,6 +138,7 @@ export class Adopter {
       return responding.every(isDurable) || performance.now() - majoritySinceMs >= STRAGGLER_MS;
     };
     await this.#pollUntil(advance, poll, signal);
+    return this.#views.members.filter(({ id }) => !durable.has(id));
   }
 
   /** Resolves once no member would forget a virtual member in a crash. They must have a leader. */
@@ -282,14 +287,17 @@ export class Adopter {
 
 /**
  * Resolves once a promoted cluster would survive a power loss without its virtual members. A member
- * that crashes before that needs their votes again, and gets them.
+ * that crashes before that needs their votes again, and gets them. Returns the warnings of
+ * `warnOfStragglers`.
  */
 export async function makePromotionDurable(
   options: Omit<AdopterOptions, 'termLimit'>,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<readonly string[]> {
+  const { cluster, http, logger } = options;
   const adopter = new Adopter({ ...options, termLimit: Number.POSITIVE_INFINITY });
-  await adopter.release(signal).finally(() => adopter.stop());
+  const stragglers = await adopter.release(signal).finally(() => adopter.stop());
+  return await warnOfStragglers(new PeerPorts(http, cluster.clusterId, logger), stragglers, logger);
 }
 
 function linkKey(virtualId: bigint, realId: bigint): string {

@@ -25,11 +25,11 @@ interface RemovalOptions {
   readonly signal: AbortSignal;
 }
 
-/** Lets the real members elect a leader, and removes the virtual ones durably. */
+/** Lets the real members elect a leader, and removes the virtual ones: see `Adopter.release`. */
 export async function removeVirtualMembers(
   { ports, real, virtual }: Survey,
   { termLimit, successor, logger, signal }: RemovalOptions,
-): Promise<void> {
+): Promise<readonly Member[]> {
   const { http, clusterId } = ports;
   const adopter = new Adopter({ cluster: { clusterId, real, virtual }, termLimit, http, logger });
   const timer =
@@ -43,7 +43,7 @@ export async function removeVirtualMembers(
     }, POLL_MS);
   const deadline = withTimeout(signal, TIMEOUT_MS);
   try {
-    await adopter.release(deadline);
+    return await adopter.release(deadline);
   } catch (error) {
     if (!deadline.aborted) throw error;
     throw new Setback(`the virtual members are not removed yet: ${adopter.summary}`);
