@@ -296,7 +296,12 @@ export interface StepProgress {
 }
 
 /** Formats progress as "40,000 of 100,000, 6 s left". */
-export function describeStepProgress({ done, total, seconds_left: left, stalled }: StepProgress): string {
+export function describeStepProgress({
+  done,
+  total,
+  seconds_left: left,
+  stalled,
+}: StepProgress): string {
   const text = `${formatCount(done)} of ${formatCount(total)}`;
   if (stalled) return `${text}, stalled`;
   return left === undefined ? text : `${text}, ${left} s left`;
