@@ -94,7 +94,7 @@ export async function checkSizing(config: Config, load: SourceLoad): Promise<rea
     // `checkDisk` reports a data directory that cannot be used.
     (error: unknown) => unknown(DISK_SPACE_CHECK, errorText(error)),
   );
-  return [disk, ...evaluateRetention(config, load.writeRate)];
+  return [disk, ...evaluateRetention(config, load.writeRate, disk.state === 'warning')];
 }
 
 /**

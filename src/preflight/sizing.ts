@@ -61,7 +61,11 @@ export function evaluateDisk(limits: Limits, load: SourceLoad, availableBytes: n
 }
 
 /** Checks that --log-max-size does not shorten the history, if there is one. */
-export function evaluateRetention(limits: Limits, rate: WriteRate | undefined): readonly Finding[] {
+export function evaluateRetention(
+  limits: Limits,
+  rate: WriteRate | undefined,
+  isDiskShort = false,
+): readonly Finding[] {
   if (limits.historyRetention === 0) return [];
   if (rate === undefined)
     return [
@@ -69,9 +73,12 @@ export function evaluateRetention(limits: Limits, rate: WriteRate | undefined): 
     ];
   const load = `the source wrote ${describeRate(rate)}`;
   const period = `a history of ${formatSeconds(limits.historyRetention)}`;
-  const caveat = isSample(rate) ? '; check again under its usual load' : '';
+  const ofDisk = isDiskShort ? ', but the lack of disk space can shorten or prevent it' : '';
+  const ofSample = isSample(rate) ? '; check again under its usual load' : '';
   if (holdsRetention(limits, rate))
-    return [ok(HISTORY_CHECK, `${load}, so ${period} fits into --log-max-size${caveat}`)];
+    return [
+      ok(HISTORY_CHECK, `${load}, so ${period} fits into --log-max-size${ofDisk}${ofSample}`),
+    ];
   const text = `${load}, so ${period} needs --log-max-size=${raisedLogSize(limits, rate)}`;
   return [warning(HISTORY_CHECK, 'HISTORY_SHORTENED', text)];
 }

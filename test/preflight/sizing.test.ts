@@ -55,6 +55,10 @@ test('a limit that only a sample supports comes with the advice to check again',
   expect(textAfter(7_200)).not.toContain('check again');
 });
 
+test('a history that fits the limit is not promised on a short disk', () => {
+  expect(evaluateRetention(loadConfig(DAY, {}), perDay(1), true)[0]?.text).toContain('disk space');
+});
+
 type Member = readonly [id: number, uptime: number, walBytes: number];
 
 test.each<[string, Member[], Member[], number | undefined]>([
