@@ -1,6 +1,6 @@
 import { isAboutDestination, isErrorCode } from '../../base/errors/error-codes.ts';
 import { printable } from '../../base/util/printable.ts';
-import { formatEntries } from '../../base/util/units.ts';
+import { formatCount, formatEntries } from '../../base/util/units.ts';
 import { describeGrace, leaseRows } from '../../clusters/inherited-leases/report.ts';
 import { isPromotionComplete, outcomeOf } from '../../server/promotion/outcome.ts';
 import {
@@ -84,6 +84,12 @@ export function promotionText(status: PromotionStatus, url?: string): string {
       'revisions',
       hasRevisions
         ? `source ${sourceRevision}, destination at ${status.destination_revision}`
+        : undefined,
+    ],
+    [
+      'skip',
+      status.revisions_to_skip
+        ? `${formatCount(status.revisions_to_skip)} revisions, for the outage so far`
         : undefined,
     ],
     ['learner', status.seat],

@@ -63,6 +63,7 @@ export class Preparation {
     retired: () => Promise<RetireResult>,
     signal: AbortSignal,
   ): Promise<void> {
+    const startedMs = performance.now();
     const bumpTo = opening?.bumpTo;
     await leases.renewUnseen();
     if (bumpTo !== undefined) {
@@ -91,6 +92,7 @@ export class Preparation {
     await leases.restoreTtls(leaseLimit, this.#steps.onProgress);
     this.#steps.enter('ending our keepalives');
     await leases.stopKeepalives();
+    this.#readiness.record({ preparationMs: performance.now() - startedMs });
   }
 
   async raiseIndex(

@@ -6,7 +6,11 @@ import type {
   PromotionRequest,
   RevisionWork,
 } from '../../server/promotion/types.ts';
-import { unseenMargin, unseenRevisions } from '../../server/promotion/unseen-revisions.ts';
+import {
+  SLOW_PROMOTION_SECONDS,
+  unseenMargin,
+  unseenRevisions,
+} from '../../server/promotion/unseen-revisions.ts';
 import { compareRevisions } from '../guards/revisions.ts';
 
 /*
@@ -192,11 +196,14 @@ function remedy(
 
 /**
  * Warns that a source which was partitioned from etcd-syncer, but not from its clients, may have
- * assigned more revisions.
+ * assigned more revisions, also while a slow promotion was running.
  */
 function partitionWarnings(facts: PromotionFacts, reached: number): PromotionIssue[] {
-  const estimate = highestRevision(facts) + unseenRevisions(facts);
-  if (facts.coversOutage || reached === 0 || reached > estimate) return [];
+  const { msSinceCaughtUp = 0, preparationMs = 0 } = facts;
+  const isSlow = preparationMs > 1_000 * SLOW_PROMOTION_SECONDS;
+  const outage = isSlow ? { ...facts, msSinceCaughtUp: msSinceCaughtUp + preparationMs } : facts;
+  const estimate = highestRevision(facts) + unseenRevisions(outage);
+  if ((facts.coversOutage && !isSlow) || reached === 0 || reached > estimate) return [];
   const text = `if the source kept serving clients, it may have reached about revision ${formatCount(estimate)}, and the destination ${facts.endedAt === undefined ? 'will be' : 'is'} at ${formatCount(reached)}: in that case, ${RESTART_ADVICE}`;
   return [{ code: 'DEST_REVISION_LOW', text }];
 }

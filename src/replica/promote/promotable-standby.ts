@@ -63,6 +63,7 @@ const MARK_POLL_MS = 10;
  * the source, and `node` is its side as the leader of the standby.
  */
 export class PromotableStandby implements Promotable {
+  stragglerNotes: readonly string[] = [];
   readonly #context: Context;
   readonly #session: ReplicaSession;
   readonly #announcement: Announcement;
@@ -342,7 +343,7 @@ export class PromotableStandby implements Promotable {
 
   async planSkip(options: SkipOptions, signal: AbortSignal): Promise<SkipPlan> {
     const { readiness } = this.#session;
-    const lost = await this.#lostRevisions();
+    const lost = await this.lostRevisions();
     const plan = planSkip(lost, options, readiness.figures);
     if (plan.written >= lost || readiness.figures.quotaBytes !== undefined) return plan;
     await readiness.recheck('majority', withTimeout(signal, SIZE_TIMEOUT_MS)).catch(error => {
@@ -427,7 +428,10 @@ export class PromotableStandby implements Promotable {
       if (!removed.aborted || signal.aborted) throw error;
     }
     const { cluster, clientPorts } = this.#session;
-    await makePromotionDurable({ cluster, http: clientPorts.http, logger }, running);
+    this.stragglerNotes = await makePromotionDurable(
+      { cluster, http: clientPorts.http, logger },
+      running,
+    );
   }
 
   async removeLearner(timeoutMs: number, signal: AbortSignal): Promise<boolean> {
@@ -487,7 +491,7 @@ export class PromotableStandby implements Promotable {
   }
 
   /** Uses the stored figures where this session has measured none. */
-  async #lostRevisions(): Promise<number> {
+  async lostRevisions(): Promise<number> {
     const { rate, msSinceCaughtUp } = this.#session.link.leaderCommit;
     const { lastCaughtUp } = this.#context.config.dataDir;
     const sinceMs = msSinceCaughtUp ?? (await lastCaughtUp.sinceMs()) ?? 0;

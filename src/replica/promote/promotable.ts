@@ -70,6 +70,8 @@ export interface Promotable {
   readonly ending: Ending | undefined;
   /** True if a rehearsal's data was discarded while its clients may have been connected. */
   readonly followsRehearsal: boolean;
+  /** Warnings about the members that did not serve at the end of `transferLeadership`. */
+  readonly stragglerNotes?: readonly string[];
   /** Warnings about how that data was discarded. */
   readonly undoNotes?: readonly string[] | undefined;
   readonly resetOutcome: ResetOutcome;
@@ -130,6 +132,8 @@ export interface Promotable {
   ): Promise<SkipPlan | undefined>;
   /** Resolves once a real member leads, and the virtual members have been removed. */
   transferLeadership(signal: AbortSignal, hooks?: TransferHooks): Promise<void>;
+  /** See `estimateLostRevisions`. */
+  lostRevisions(): Promise<number>;
   /** Warns if the primary record is closed to clients. Never rejects. */
   checkAnnouncement(): Promise<readonly string[]>;
   /**

@@ -5,13 +5,19 @@ import { withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
-import { COST_OF_JUMP, type SkipEffect, type SkipPlan } from '../../server/promotion/skip-plan.ts';
+import {
+  COST_OF_JUMP,
+  RATE_MARGIN,
+  type SkipEffect,
+  type SkipPlan,
+} from '../../server/promotion/skip-plan.ts';
 import { refuseOtherId } from '../../server/promotion/standby-id.ts';
 import type {
   PromotionIssue,
   PromotionRequest,
   PromotionStatus,
 } from '../../server/promotion/types.ts';
+import { SLOW_PROMOTION_SECONDS } from '../../server/promotion/unseen-revisions.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
 import { describeProblem } from '../core/readiness.ts';
 import type { ReplicaPromotionStep } from '../core/steps.ts';
@@ -167,6 +173,8 @@ export class ReplicaPromotion implements Promotion {
       revision: this.#revision,
       highest_revision: this.#revision + (this.#missedWrites ?? 0),
       destination_revision: this.#standbyRevision,
+      ...(this.#skipPlan &&
+        this.request.dryRun && { revisions_to_skip: this.#skipPlan.written + this.#skipPlan.jump }),
       ...(this.#promotedAt && {
         promoted_at: this.#promotedAt.toISOString(),
         complete: isComplete,
@@ -180,7 +188,7 @@ export class ReplicaPromotion implements Promotion {
 
   get #warnings(): readonly PromotionIssue[] {
     const { written = 0, excess = 0 } = this.#skipPlan ?? {};
-    const { resetOutcome, undoNotes = [] } = this.#options.standby;
+    const { resetOutcome, undoNotes = [], stragglerNotes = [] } = this.#options.standby;
     const { jump, keepsHistory } = this.#resetPlan;
     const skipped = written + jump;
     const { rehearsal, dryRun } = this.request;
@@ -204,6 +212,7 @@ export class ReplicaPromotion implements Promotion {
         (this.#endsRehearsal
           ? "--keep-watches does not apply to a failover that ends a rehearsal, because the watches may have seen the test's writes"
           : "--keep-watches leaves the standby's watches open, and their clients may have seen lost writes: restart the standby's clients, API servers first"),
+      ...stragglerNotes,
       ...undoNotes,
       ...this.#extraWarnings,
     ];
@@ -274,6 +283,7 @@ export class ReplicaPromotion implements Promotion {
       logger.info({ seconds: this.#seconds }, `the standby has its own leader; ${next}`);
       const checking = this.#checkAlarm(until);
       await this.#verifySkip();
+      if (this.#seconds > SLOW_PROMOTION_SECONDS) await this.#warnIfOvertaken();
       if (standby.ending?.kind === 'rehearsal') await this.#openRehearsal(isResumed);
       else this.#learnerOutcome = await this.#removeLearner(removalTimeoutMs, until);
       await this.#countMissed();
@@ -365,6 +375,18 @@ export class ReplicaPromotion implements Promotion {
       problem = `could not verify that revisions were skipped (${errorText(error)})`;
     }
     const text = `${problem}: the standby may reuse revisions of the source, so restart all clients that cache revisions`;
+    logger.warn(text);
+    this.#extraWarnings.push(text);
+  }
+
+  /** The skip is fixed when replication ends, but a source that is only cut off goes on. */
+  async #warnIfOvertaken(): Promise<void> {
+    const { standby, logger } = this.#options;
+    const skipped = this.#standbyRevision - this.#revision;
+    if (this.#drain.isSourceReachable || this.#skipPlan?.excess !== 0 || skipped <= 0) return;
+    const issued = Math.ceil((await standby.lostRevisions()) / RATE_MARGIN);
+    if (issued <= skipped) return;
+    const text = `${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(issued)} by the end of the promotion: unless it was down or fenced, restart all clients that cache revisions`;
     logger.warn(text);
     this.#extraWarnings.push(text);
   }

@@ -19,6 +19,7 @@ import {
 } from '../../server/promotion/skip-plan.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
+import { warnOfStragglers } from '../adoption/stragglers.ts';
 import {
   hasPromotionMark,
   type StandbyOnlyMark,
@@ -422,7 +423,9 @@ export class ReplicaStandbyPromotion {
     if (this.#request.dryRun) return;
     const { logger } = this.#context;
     const termLimit = Number.POSITIVE_INFINITY;
-    await removeVirtualMembers(survey, { termLimit, successor, logger, signal });
+    const stragglers = await removeVirtualMembers(survey, { termLimit, successor, logger, signal });
+    for (const text of await warnOfStragglers(survey.ports, stragglers, logger))
+      this.#warnings.add(text);
     const seconds = (performance.now() - this.#startedMs) / 1_000;
     const promoted = { promoted_at: new Date().toISOString(), complete: false, seconds };
     this.#outcome = { ...promoted, ...this.#outcome };

@@ -9,6 +9,8 @@ import type { PromotionRequest } from './types.ts';
 export const MIN_SKIPPED_REVISIONS = 1_000;
 /** The most that a snapshot skips. A later snapshot can rely on this bound to overtake it. */
 export const MAX_JUMP = 1_000_000_000;
+/** A lost source may have become this much busier than it ever was. */
+export const RATE_MARGIN = 2;
 /** Entries precede a snapshot too, because it may fail. */
 const ENTRIES_BEFORE_JUMP = 100_000;
 /** This many entries take a few seconds, and little of the quota. */
@@ -57,7 +59,7 @@ export type SkipEffect = 'falls-short' | 'cancels-idle-watches';
  * its peak rate, in entries per second, multiplied by that time.
  */
 export function estimateLostRevisions(rate = 0, silentSeconds = 0): number {
-  return Math.max(MIN_SKIPPED_REVISIONS, Math.ceil(2 * rate * (silentSeconds + 1)));
+  return Math.max(MIN_SKIPPED_REVISIONS, Math.ceil(RATE_MARGIN * rate * (silentSeconds + 1)));
 }
 
 export function planSkip(lost: number, options: SkipOptions, size: StandbySize): SkipPlan {

@@ -199,6 +199,8 @@ export interface PromotionFacts {
   readonly canFinishUndo?: boolean;
   /** The work needed to raise the destination's revision above the source's; undefined = not estimated. */
   readonly work?: RevisionWork | undefined;
+  /** How long the work after the end of replication took. `msSinceCaughtUp` does not include it. */
+  readonly preparationMs?: number;
   /** True if `work` passes all of `unseenRevisions`, although they exceed the usual margin. */
   readonly coversOutage?: boolean;
   /** Set after replication has ended: true if the revision is being raised or has been. */
@@ -263,6 +265,8 @@ export interface PromotionStatus extends PromotionVerdict, LeaseReport {
   readonly revision: number;
   readonly highest_revision: number;
   readonly destination_revision: number;
+  /** Replica mode: in the dry run of a failover. */
+  readonly revisions_to_skip?: number | undefined;
   /** ISO 8601. A rehearsal sets this and `complete` too, so read them through `outcomeOf`. */
   readonly promoted_at?: string | undefined;
   /**

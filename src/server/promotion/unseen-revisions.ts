@@ -9,6 +9,8 @@ import type { PromotionFacts } from './types.ts';
  */
 const MIN_UNSEEN_REVISIONS = 1_000;
 const MAX_UNSEEN_REVISIONS = 20_000;
+/** A quicker promotion adds little to the time that clients need to switch. */
+export const SLOW_PROMOTION_SECONDS = 10;
 
 type Outage = Pick<PromotionFacts, 'isSourceAnswering'> &
   Partial<Pick<PromotionFacts, 'msSinceCaughtUp' | 'sourceRate'>>;

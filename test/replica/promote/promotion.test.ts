@@ -105,6 +105,7 @@ class CaughtUpStandby implements Promotable {
   hasKubernetesData = async () => false;
 
   planSkip = async () => this.lost;
+  lostRevisions = async () => this.lost.written;
 
   async endReplication(isSourceLost: boolean) {
     this.done.push(isSourceLost ? 'end without a source' : 'end');
@@ -472,4 +473,31 @@ test.each([
   expect(standby.problems).toHaveLength(1);
   const { warnings } = await promote(standby, true);
   expect(warnings.some(({ text }) => text.includes('tokens'))).toBe(warns);
+});
+
+test("a failover's dry run counts the revisions to skip", async () => {
+  const standby = new CaughtUpStandby(0);
+  expect((await promote(standby, true, true)).revisions_to_skip).toBe(standby.lost.written);
+});
+
+test('the report names a member that does not serve', async () => {
+  const text = 'member m3 was not serving';
+  const standby = Object.assign(new CaughtUpStandby(3), { stragglerNotes: [text] });
+  expect((await promote(standby)).warnings).toContainEqual({ text });
+});
+
+test.each([
+  [2, false],
+  [3, true],
+])('a slow failover whose estimate has grown %i times warns: %s', async (factor, warns) => {
+  const standby = new CaughtUpStandby(0);
+  standby.lostRevisions = async () => factor * standby.lost.written;
+  const promotion = new ReplicaPromotion({
+    request: { dryRun: false, acceptLoss: true } as PromotionRequest,
+    standby,
+    startedMs: performance.now() - 150_000,
+    logger: pino({ enabled: false }),
+  });
+  await promotion.run(new AbortController().signal);
+  expect(promotion.status.warnings.some(({ text }) => text.includes('by the end of'))).toBe(warns);
 });

@@ -15,6 +15,7 @@ test("a replica's status gives the cost of a long skip only", () => {
   expect(describe()).toMatch(/skip 7,202,000 revisions by .* snapshot, which takes about 36/);
   expect(describe(HOUR, { keep_watches: true })).toContain('would need a restart');
   expect(describe(HOUR, { skip_compaction: true })).toContain('can cancel idle watches');
+  expect(describe({ ...HOUR, rate: 20 })).toContain('skip 144,040 revisions');
   expect(describe({ ...HOUR, rate: 10 })).toBeUndefined();
 });
 

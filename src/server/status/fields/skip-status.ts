@@ -4,6 +4,8 @@ import type { SkipEffect } from '../../promotion/skip-plan.ts';
 
 /** A skip that takes no longer than this is not worth a sentence. */
 const BRIEF_SECONDS = 5;
+/** The time rests on assumed speeds, so a skip of more revisions is mentioned anyway. */
+const FEW_REVISIONS = 100_000;
 
 /** How a failover would pass the revisions that a lost source may have issued. */
 export interface SkipStatus {
@@ -35,7 +37,9 @@ export function describeSkip(
 ): string | undefined {
   const { outage_seconds, revisions, method, seconds } = skip;
   const effect = effectOfSkip(skip, options.skip_compaction);
-  if (effect === undefined && seconds !== undefined && seconds <= BRIEF_SECONDS) return undefined;
+  const isSmall = method === 'none' || revisions <= FEW_REVISIONS;
+  const isBrief = isSmall && seconds !== undefined && seconds <= BRIEF_SECONDS;
+  if (effect === undefined && isBrief) return undefined;
   const after = `After an outage of ${formatSeconds(outage_seconds)}, it would`;
   const count = `${formatCount(revisions)} revisions`;
   if (effect === 'falls-short') {
