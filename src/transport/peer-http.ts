@@ -245,7 +245,11 @@ function dedicateConnection(response: IncomingMessage): void {
   response.once('close', () => socket.destroy());
 }
 
-function startDeadline(request: ClientRequest, limitMs = DIAL_TIMEOUT_MS): NodeJS.Timeout {
+function startDeadline(
+  request: ClientRequest,
+  limitMs = DIAL_TIMEOUT_MS,
+): NodeJS.Timeout | undefined {
+  if (limitMs === Number.POSITIVE_INFINITY) return undefined;
   return setTimeout(() => request.destroy(new Error('the request timed out')), limitMs);
 }
 

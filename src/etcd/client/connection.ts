@@ -28,9 +28,6 @@ const DEADLINE_MS = 5_000;
 const MIN_REPEAT_MS = 100;
 const TXN = 'KV/Txn';
 const RANGE = 'KV/Range';
-export const HASH = 'Maintenance/Hash';
-/** The member reads its whole database without reporting progress. This only catches a hung disk. */
-export const HASH_DEADLINE_MS = 30 * 60_000;
 
 export interface EtcdClientOptions extends TokenOptions {
   /** In order of preference. */
@@ -90,7 +87,7 @@ export interface CallOptions {
   readonly large?: LargeCall | undefined;
   /** Whether it may be sent to several endpoints. By default, that is true of the read-only methods. */
   readonly isRepeatable?: boolean;
-  /** Waits for as long as the member answers keepalive pings. Http2Calls ignores it. */
+  /** Waits for as long as the member answers keepalive pings. */
   readonly hasNoDeadline?: boolean;
 }
 
@@ -412,6 +409,7 @@ export class EtcdConnection {
           ...large,
           timeoutMs,
           isRead: isRead(method),
+          hasNoDeadline,
         };
         const meter = method === RANGE ? this.#options.compression : undefined;
         const headers = headersOf(token, this.requiresLeader);
@@ -484,7 +482,6 @@ export class EtcdConnection {
     if (this.#isClosed) {
       throw new SyncerError(sideCode('DEST_UNREACHABLE', this.side), 'the client is closed');
     }
-    if (method === HASH) return HASH_DEADLINE_MS;
     const { gate, deadlineMs = DEADLINE_MS } = this.#options;
     if (gate === undefined || isRead(method)) return deadlineMs;
     gate.check();

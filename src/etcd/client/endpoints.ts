@@ -7,7 +7,7 @@ import { grpcTarget } from './grpc-resolver.ts';
  * Servers drop connections that ping more often than --grpc-keepalive-min-time (5 s by default), or
  * that ping without an active call.
  */
-const KEEPALIVE_MS = 10_000;
+export const KEEPALIVE_MS = 10_000;
 const KEEPALIVE_TIMEOUT_MS = 3_000;
 /** Shuffles the resolved addresses, since a DNS name may list all members in a fixed order. */
 const SHUFFLE_ADDRESSES = JSON.stringify({

@@ -9,9 +9,15 @@ import {
 import { Reader, Writer } from '../wire/cursor.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { notEtcd } from './cluster-identity.ts';
-import { type Decoder, EtcdConnection, encode, HASH, type StreamListener } from './connection.ts';
+import {
+  type CallOptions,
+  type Decoder,
+  EtcdConnection,
+  encode,
+  type StreamListener,
+} from './connection.ts';
 import { MAX_RECEIVE_BYTES } from './endpoints.ts';
-import { isEtcdError } from './grpc-errors.ts';
+import { isDeadlineExceeded, isEtcdError } from './grpc-errors.ts';
 import type { GrpcCall } from './http2-connection.ts';
 import { toBigInt, toId, toLong, toNumber } from './int64.ts';
 
@@ -71,6 +77,8 @@ export class EtcdClient extends EtcdConnection {
   /** The number of streams from `watch` that have not ended. */
   openWatches = 0;
   #bulk: EtcdClient | undefined;
+  /** The first key of the last range that has timed out. */
+  #slowRangeStart: ByteString | undefined;
 
   /**
    * Returns a client of the same cluster for another user. It shares this client's certificates, so
@@ -134,7 +142,7 @@ export class EtcdClient extends EtcdConnection {
    */
   range(request: RangeRequest): Promise<pb.RangeResponse> {
     const large = request.limit === undefined ? undefined : { maxBytes: MAX_RECEIVE_BYTES };
-    return this.call('KV/Range', encodeRange(request), pb.RangeResponse, { large });
+    return this.#readRange(request, pb.RangeResponse, large);
   }
 
   /**
@@ -157,7 +165,34 @@ export class EtcdClient extends EtcdConnection {
   /** A RangeResponse as undecoded bytes, for callers that read all keys. */
   rangeBytes(request: RangeRequest, maxBytes?: number): Promise<Uint8Array> {
     const large = maxBytes === undefined ? undefined : { maxBytes };
-    return this.call('KV/Range', encodeRange(request), AS_BYTES, { large });
+    return this.#readRange(request, AS_BYTES, large);
+  }
+
+  /**
+   * A count, or a range that has timed out before, may cover millions of keys. It then has no deadline
+   * once a point read has succeeded, as in `firstInRange`.
+   */
+  async #readRange<T>(
+    request: RangeRequest,
+    decoder: Decoder<T>,
+    large: CallOptions['large'],
+  ): Promise<T> {
+    const message = encodeRange(request);
+    if (!request.range_end?.length) return await this.call('KV/Range', message, decoder, { large });
+    const start = toByteString(request.key ?? EMPTY_BYTES);
+    const hasNoDeadline = request.count_only === true || start === this.#slowRangeStart;
+    if (hasNoDeadline)
+      await this.#readRange(
+        { ...request, range_end: EMPTY_BYTES, count_only: true },
+        AS_BYTES,
+        large,
+      );
+    try {
+      return await this.call('KV/Range', message, decoder, { large, hasNoDeadline });
+    } catch (error) {
+      if (isDeadlineExceeded(error)) this.#slowRangeStart = start;
+      throw error;
+    }
   }
 
   /** Sends a range request without a key, whose `range_end` is this many zeros. It is too large to repeat. */
@@ -295,7 +330,7 @@ export class EtcdClient extends EtcdConnection {
 
   /** Makes the member read its database into the page cache. Unlike HashKV, it blocks no writes. */
   async preloadDatabase(): Promise<void> {
-    await this.call(HASH, EMPTY_BYTES, AS_BYTES);
+    await this.call('Maintenance/Hash', EMPTY_BYTES, AS_BYTES, { hasNoDeadline: true });
   }
 
   /** The member serves no requests meanwhile. */

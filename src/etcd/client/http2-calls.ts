@@ -27,6 +27,8 @@ interface UnaryRequest extends GrpcRequest {
    * outlive its deadline.
    */
   readonly isRead: boolean;
+  /** If true, the timeout is also extended while the server answers pings. */
+  readonly hasNoDeadline?: boolean | undefined;
 }
 
 interface PooledConnection {
@@ -66,7 +68,7 @@ export class Http2Calls {
   /** Makes a unary call. */
   send(endpoint: string, request: UnaryRequest, callback: UnaryCallback<Buffer>): void {
     let pooled = this.#forUnary(endpoint);
-    const { timeoutMs, isRead } = request;
+    const { timeoutMs, isRead, hasNoDeadline } = request;
     let response: Buffer | undefined;
     const call = new GrpcCall(pooled.connection.request(request), request, {
       onMessage: message => {
@@ -90,7 +92,7 @@ export class Http2Calls {
       const isArriving = call.receivedBytes > callBytes;
       const isQueued = connection.receivedChunks > chunks && extensions < MAX_EXTENSIONS;
       [callBytes, chunks] = [call.receivedBytes, connection.receivedChunks];
-      if (isRead && (isArriving || isQueued)) {
+      if ((isRead && (isArriving || isQueued)) || (hasNoDeadline && connection.keepAlive())) {
         if (!isArriving) extensions += 1;
         timer.refresh();
         return;

@@ -5,7 +5,7 @@ import { lookupRotated } from '../../base/net/lookup.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { checkServerIdentity } from '../../base/tls/tls-names.ts';
 import type { ResponseCompression } from './compression.ts';
-import { urlOf, WINDOW_BYTES } from './endpoints.ts';
+import { KEEPALIVE_MS, urlOf, WINDOW_BYTES } from './endpoints.ts';
 import { FrameReader, frame, MessageTooLarge } from './grpc-frames.ts';
 
 /**
@@ -50,6 +50,7 @@ export class Http2Connection {
   readonly #destroyed = new AbortController();
   /** Chunks received across all calls, used to tell a slow link from a dead one. */
   receivedChunks = 0;
+  #lastPing = { sentMs: Number.NEGATIVE_INFINITY, isAnswered: true };
 
   /** @param onStreamLimit called whenever the server announces how many concurrent calls it allows */
   constructor(
@@ -87,6 +88,19 @@ export class Http2Connection {
 
   get isClosed(): boolean {
     return this.#session.destroyed;
+  }
+
+  /** Sends a keepalive ping if one is due. Returns false if the previous one is still unanswered then. */
+  keepAlive(): boolean {
+    const nowMs = performance.now();
+    if (nowMs - this.#lastPing.sentMs < KEEPALIVE_MS) return true;
+    if (!this.#lastPing.isAnswered || this.#session.connecting || this.isClosed) return false;
+    const ping = { sentMs: nowMs, isAnswered: false };
+    this.#lastPing = ping;
+    this.#session.ping(error => {
+      ping.isAnswered = error === null;
+    });
+    return true;
   }
 
   /** Opens the stream for a GrpcCall. */

@@ -1,7 +1,6 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { startTask } from '../../base/tasks.ts';
 import { responsesTo, whileAdvancing } from '../../base/util/while-advancing.ts';
-import { HASH_DEADLINE_MS } from '../../etcd/client/connection.ts';
 import { formatId, type PeerHttp, peerUrl } from '../../transport/peer-http.ts';
 import type { PeerResponse } from '../../transport/types.ts';
 
@@ -29,7 +28,7 @@ export async function requestHash(
   const stalled = (): Error => new SyncerError('PEER_UNREACHABLE', `${url} has stopped responding`);
   return await whileAdvancing({ progress, stallMs: SILENCE_MS, stalled, signal }, until =>
     http.get(peerUrl(url, '/members/hashkv'), headers, body, {
-      limitMs: HASH_DEADLINE_MS,
+      limitMs: Number.POSITIVE_INFINITY,
       signal: until,
     }),
   );

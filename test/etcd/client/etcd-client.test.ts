@@ -6,6 +6,7 @@ import { until } from '../../kit/until.ts';
 import { fakeMember } from '../../mirror/check/fake-member.ts';
 
 const DEADLINE_MS = 300;
+const RANGE = { key: Buffer.from('a'), range_end: Buffer.from('c') };
 
 test('renews a token on which a server restored from a backup hangs', async () => {
   useFakeClock();
@@ -65,9 +66,36 @@ test('waits beyond its deadline for the first key of a range', async () => {
     password: undefined,
     deadlineMs: DEADLINE_MS,
   });
-  const range = { key: Buffer.from('a'), range_end: Buffer.from('c') };
-  expect(await client.firstInRange(range)).toMatchObject({ key });
-  await expect(client.range(range)).rejects.toMatchObject({ code: 'DEST_UNREACHABLE' });
+  expect(await client.firstInRange(RANGE)).toMatchObject({ key });
+  await expect(client.range(RANGE)).rejects.toMatchObject({ code: 'DEST_UNREACHABLE' });
+});
+
+/** Its member takes `delayMs` for a range, and answers no pings meanwhile. */
+async function slowRangeClient(delayMs: number, usesHttp2: boolean): Promise<EtcdClient> {
+  useFakeClock();
+  const endpoint = await fakeMember({
+    'KV/Range': request => {
+      if (pb.RangeRequest.decode(request).range_end.length > 0) vi.advanceTimersByTime(delayMs);
+      return pb.RangeResponse.encode({ more: true }).finish();
+    },
+  });
+  const access = { tls: undefined, user: undefined, password: undefined };
+  return new EtcdClient({ ...access, endpoints: [endpoint], usesHttp2, deadlineMs: DEADLINE_MS });
+}
+
+test.each([false, true])(
+  'waits for a slow count, and a repeated page (HTTP/2: %s)',
+  async isHttp2 => {
+    using client = await slowRangeClient(10 * DEADLINE_MS, isHttp2);
+    expect(await client.range({ ...RANGE, count_only: true })).toMatchObject({ more: true });
+    await expect(client.range({ ...RANGE, limit: 2 })).rejects.toThrow('no response');
+    expect(await client.range({ ...RANGE, limit: 1 })).toMatchObject({ more: true });
+  },
+);
+
+test('gives up on a count if the member answers no pings', async () => {
+  using client = await slowRangeClient(15_000, true);
+  await expect(client.range({ ...RANGE, count_only: true })).rejects.toThrow('no response');
 });
 
 test('passes its token to its other connections, but not to another user', async () => {
