@@ -45,6 +45,7 @@ interface ChangedKeysOptions
  */
 export class ChangedKeys {
   readonly #options: ChangedKeysOptions;
+  #allKeys: number | undefined;
 
   constructor(options: ChangedKeysOptions) {
     this.#options = options;
@@ -52,11 +53,10 @@ export class ChangedKeys {
 
   async comparison(): Promise<Comparison> {
     const { state, filter, after, logger } = this.#options;
-    const maxReads = Math.max(MIN_READS, MAX_READ_SHARE * (await this.#countAll()));
-    const keys = await this.#listFromHistory(maxReads);
+    const keys = await this.#listFromHistory();
     if (keys === undefined) {
       logger.info("finding the changed keys by their revisions, without the destination's history");
-      return { existing: this.#scan(maxReads), wanted: statePages(state, filter, after) };
+      return { existing: this.#scan(), wanted: statePages(state, filter, after) };
     }
     const liveLease = liveLeases(state);
     return {
@@ -69,6 +69,13 @@ export class ChangedKeys {
     };
   }
 
+  /** A few reads need no count, for which the destination walks its whole index. */
+  async #areTooMany(reads: number): Promise<boolean> {
+    if (reads <= MIN_READS) return false;
+    this.#allKeys ??= await this.#countAll();
+    return reads > MAX_READ_SHARE * this.#allKeys;
+  }
+
   async #countAll(): Promise<number> {
     const { client, filter, retry } = this.#options;
     const counts = await retry('count the keys', () =>
@@ -78,7 +85,7 @@ export class ChangedKeys {
   }
 
   /** Returns the keys in order, or undefined if they are unknown or too many. */
-  async #listFromHistory(maxKeys: number): Promise<ByteString[] | undefined> {
+  async #listFromHistory(): Promise<ByteString[] | undefined> {
     const { client, filter, checkpointKey, since, after, logger, signal } = this.#options;
     const keys = new Set<ByteString>();
     let bytes = 0;
@@ -92,9 +99,9 @@ export class ChangedKeys {
           keys.add(key);
           bytes += key.length;
         }
-        if (keys.size > maxKeys || bytes > MAX_LISTED_BYTES) throw new Error('too many keys');
+        if (bytes > MAX_LISTED_BYTES) throw new Error('too many keys');
       });
-      return isComplete ? [...keys].sort() : undefined;
+      return isComplete && !(await this.#areTooMany(keys.size)) ? [...keys].sort() : undefined;
     } catch (error) {
       signal.throwIfAborted();
       logger.info({ reason: errorText(error) }, "stopped reading the destination's history");
@@ -103,7 +110,7 @@ export class ChangedKeys {
   }
 
   /** Yields all keys, but transfers only the values that may differ from the state's. */
-  async *#scan(maxReads: number): AsyncGenerator<KeyPage> {
+  async *#scan(): AsyncGenerator<KeyPage> {
     const { state, filter, since } = this.#options;
     let { after } = this.#options;
     let reads = 0;
@@ -112,7 +119,8 @@ export class ChangedKeys {
         ([key, { revision = 0 }]) => revision > since && state.getKeyHead(filter.unmap(key)),
       );
       reads += written.length;
-      if (reads > maxReads) return yield* targetPages({ ...this.#options, after, keysOnly: false });
+      if (await this.#areTooMany(reads))
+        return yield* targetPages({ ...this.#options, after, keysOnly: false });
       const differing = new Set<ByteString>();
       await inParallel(written, READS_IN_FLIGHT, async ([key]) => {
         const [found, wanted] = [await this.#read(key), state.getKey(filter.unmap(key))];

@@ -395,8 +395,7 @@ export class Seeding {
     const { filter } = this.#destination;
     const { signal } = this.#options;
     const { onProgress } = this.#target;
-    const { existing, wanted: pages, total } = await this.#comparison();
-    const wanted = pages;
+    const { existing, wanted, total } = await this.#comparison();
     const mayDelete = this.#mayDelete.bind(this);
     for await (const chunk of difference(existing, wanted, mayDelete, filter.sharesKeys)) {
       for (const [key, op] of chunk.ops) {
