@@ -99,6 +99,11 @@ export function runningTasks(): TaskStatus[] {
     .sort((a, b) => b.seconds - a.seconds);
 }
 
+/** Ignores background tasks, and those without a known end. */
+export function isAnyTaskAdvancing(): boolean {
+  return runningTasks().some(task => task.seconds_left !== undefined && !task.background);
+}
+
 /** Lists work that is measured elsewhere, such as in another process. */
 export function listTasks(read: () => readonly TaskStatus[]): Disposable {
   readers.add(read);

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import type { RecordedError } from '../../base/errors/error-log.ts';
 import { SyncerError } from '../../base/errors/errors.ts';
+import { isAnyTaskAdvancing } from '../../base/tasks.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { FINISH_REQUEST, type PromotionQueue } from '../../server/promotion/queue.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
@@ -11,7 +12,10 @@ import type { Promotable } from '../promote/promotable.ts';
 import { ReplicaPromotion, type ReplicaPromotionOptions } from '../promote/promotion.ts';
 import { WaitingPromotion } from './waiting-promotion.ts';
 
-/** How long a promotion waits for a session. After a restart, an unreachable source delays the session by some seconds. */
+/**
+ * How long a promotion waits for a session, counted from the end of an undo or of other long work,
+ * such as reading the log. After a restart, an unreachable source delays the session by some seconds.
+ */
 const SESSION_WAIT_MS = 60_000;
 /** After this long, the operator is told what the promotion is waiting for. */
 const EXPLAIN_AFTER_MS = 5_000;
@@ -117,8 +121,7 @@ export class Promoter {
     const waiting = new WaitingPromotion(request);
     this.#context.promotions.add(waiting);
     const sinceMs = Date.now();
-    this.#expireLater(waiting, sinceMs);
-    this.#refuseOnceErased(waiting, sinceMs);
+    this.#review(waiting, sinceMs, 0);
     setTimeout(() => this.#explain(waiting, sinceMs), EXPLAIN_AFTER_MS).unref();
     return waiting;
   }
@@ -129,21 +132,17 @@ export class Promoter {
     this.#context.promotions.current?.cancel();
   }
 
-  #expireLater(waiting: WaitingPromotion, sinceMs: number): void {
-    const expire = (): void =>
-      this.#host.isUndoing?.()
-        ? this.#expireLater(waiting, sinceMs)
-        : waiting.refuse(notConnected(this.#causeOfWait(sinceMs)));
-    setTimeout(expire, SESSION_WAIT_MS).unref();
-  }
-
-  /** The other blockers may pass while the promotion waits. */
-  #refuseOnceErased(waiting: WaitingPromotion, sinceMs: number): void {
+  /** Only an erased standby is refused at once. The other blockers may pass while the promotion waits. */
+  #review(waiting: WaitingPromotion, sinceMs: number, idleMs: number): void {
     if (waiting.isFinished || this.#context.promotions.current !== waiting) return;
     const failover = this.#host.failoverStatus?.(sinceMs);
     if (failover?.answer === 'no' && failover.code === 'STANDBY_INDEPENDENT')
       waiting.refuse(new SyncerError('PROMOTE_INCONSISTENT', failover.reason));
-    else setTimeout(() => this.#refuseOnceErased(waiting, sinceMs), REVIEW_MS).unref();
+    const isBusy = this.#host.isUndoing?.() || isAnyTaskAdvancing();
+    if (!isBusy && idleMs >= SESSION_WAIT_MS)
+      waiting.refuse(notConnected(this.#causeOfWait(sinceMs)));
+    const nextIdleMs = isBusy ? 0 : idleMs + REVIEW_MS;
+    setTimeout(() => this.#review(waiting, sinceMs, nextIdleMs), REVIEW_MS).unref();
   }
 
   #causeOfWait(sinceMs: number): string {

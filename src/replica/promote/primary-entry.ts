@@ -1,4 +1,4 @@
-import { errorText } from '../../base/errors/errors.ts';
+import { errorText, Timeout } from '../../base/errors/errors.ts';
 import { hasKubernetesKeys, KUBERNETES_KEYS } from '../../clusters/kubernetes.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import {
@@ -24,7 +24,8 @@ import type { ClientPortsOptions } from '../peer/client-ports.ts';
  * as a raft entry, just before it lets the real members lead, and does not depend on reading it.
  */
 
-const READ_TIMEOUT_MS = 1_000;
+/** Short, because a firewall may drop the connections. A member that is reached gets its usual time. */
+const CONNECT_TIMEOUT_MS = 1_000;
 
 /**
  * Encodes the transaction that stores a promotion's record.
@@ -104,7 +105,7 @@ export async function nextStandbyEpoch(
   return nextEpoch(Date.now(), stored?.epoch, await readHighestEpoch(context));
 }
 
-/** Returns undefined if the standby has no record, or does not show it in time. */
+/** Returns undefined if the standby has no record, or it cannot be read. */
 async function readStandbyRecord(
   context: Context,
   options: ClientPortsOptions,
@@ -112,15 +113,23 @@ async function readStandbyRecord(
   { serializable = false } = {},
 ): Promise<PrimaryRecord | undefined> {
   const { config, logger } = context;
+  const unreached = new AbortController();
+  const timer = setTimeout(
+    () => unreached.abort(new Timeout(CONNECT_TIMEOUT_MS)),
+    CONNECT_TIMEOUT_MS,
+  );
   const read = (client: EtcdClient): Promise<PrimaryRecord | undefined> => {
+    clearTimeout(timer);
     client.requiresLeader = !serializable;
     return new PrimaryStore(client, config.checkpointPrefix, roles).read({ serializable });
   };
   try {
-    return await readAtAnyMember(context, options, read, AbortSignal.timeout(READ_TIMEOUT_MS));
+    return await readAtAnyMember(context, options, read, unreached.signal);
   } catch (error) {
     logger.info({ reason: errorText(error) }, 'could not read the primary record');
     return undefined;
+  } finally {
+    clearTimeout(timer);
   }
 }
 

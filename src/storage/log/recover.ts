@@ -1,7 +1,8 @@
-import { type FileHandle, open, readdir, rm } from 'node:fs/promises';
+import { type FileHandle, open, readdir, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { LogTerms } from '../../base/model/log-terms.ts';
+import { startTask } from '../../base/tasks.ts';
 import { EntryMarks } from './entry-marks.ts';
 import type { HardState } from './records.ts';
 import { type LogRecord, SEGMENT_HEADER_BYTES } from './records.ts';
@@ -34,6 +35,9 @@ export interface LogContents {
 export async function recoverLog(dir: string, clusterId: bigint): Promise<LogContents> {
   const recovery = new Recovery();
   const names = await segmentNames(dir);
+  const sizes = await Promise.all(names.map(async name => (await stat(join(dir, name))).size));
+  const totalBytes = sizes.reduce((sum, size) => sum + size, 0);
+  using task = startTask('reading the local log', 'bytes', totalBytes);
   const files: FileHandle[] = [];
   try {
     for (const [i, name] of names.entries()) {
@@ -46,6 +50,7 @@ export async function recoverLog(dir: string, clusterId: bigint): Promise<LogCon
         clusterId,
         i === names.length - 1,
       );
+      task.advance(sizes[i]);
     }
     return recovery.contents();
   } catch (error) {

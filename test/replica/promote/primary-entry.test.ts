@@ -1,11 +1,16 @@
 import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
+import { pause } from '../../../src/base/util/pause.ts';
+import { orAborted } from '../../../src/base/util/or-aborted.ts';
+import { PrimaryStore } from '../../../src/clusters/primary/store.ts';
+import { readAtAnyMember } from '../../../src/replica/peer/any-member.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 import type { Context } from '../../../src/config/context.ts';
 import type { ClientPortsOptions } from '../../../src/replica/peer/client-ports.ts';
 import { warnIfClosed } from '../../../src/replica/promote/primary-entry.ts';
 
 vi.mock('../../../src/replica/peer/any-member.ts', () => ({
-  readAtAnyMember: () => Promise.reject(new Error('too slow')),
+  readAtAnyMember: vi.fn(() => Promise.reject(new Error('too slow'))),
 }));
 
 test.each([
@@ -18,3 +23,26 @@ test.each([
   const warnings = await warnIfClosed(context, {} as ClientPortsOptions, roles, found);
   expect(warnings.join()).toMatch(expected);
 });
+
+test.each([
+  [500, /^$/],
+  [1_500, /^if this cluster serves Kubernetes/],
+])(
+  'a slow read is awaited only from a member that is reached soon (%i ms)',
+  async (ms, expected) => {
+    useFakeClock();
+    vi.mocked(readAtAnyMember).mockImplementationOnce(async (_, __, read, signal) => {
+      await pause(ms, signal);
+      return await orAborted(read({} as never), signal);
+    });
+    vi.spyOn(PrimaryStore.prototype, 'read').mockImplementation(
+      () => new Promise(resolve => setTimeout(resolve, 3_000, { isOpen: true } as never)),
+    );
+    const config = { checkpointPrefix: '/' };
+    const context = { config, logger: pino({ enabled: false }) } as unknown as Context;
+    const roles = { primary: 1n, standby: 2n };
+    const warnings = warnIfClosed(context, {} as ClientPortsOptions, roles, undefined);
+    await vi.advanceTimersByTimeAsync(5_000);
+    expect((await warnings).join()).toMatch(expected);
+  },
+);
