@@ -94,6 +94,13 @@ describe('followFailback', () => {
     expect(printed).toEqual(['fencing the old source\n', "saving the old source's data\n"]);
   });
 
+  test('outlasts a poll that times out', async () => {
+    const busy = new SyncerError('STATUS_UNREACHABLE', '/status: no response within 5 s');
+    const running = responding(busy, at({ step: 'completed' }));
+    const end = await outcomeOf(followFailback(running, first, output));
+    expect(end).toMatchObject({ step: 'completed' });
+  });
+
   test('does not poll a failback that has its outcome', async () => {
     const end: FailbackStatus = { ...first, step: 'rolled-back' };
     expect(await followFailback(responding(), end, output)).toBe(end);

@@ -6,6 +6,7 @@ import { lookup } from '../net/lookup.ts';
 import type { TlsSource } from '../tls/tls.ts';
 
 const TIMEOUT_MS = 5_000;
+const NO_RESPONSE = 'no response within';
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
 
 export interface CallOptions {
@@ -58,6 +59,11 @@ export async function openStream(url: string, options: CallOptions): Promise<Inc
   throw await readError(url, options.path, response);
 }
 
+/** True if the server may only be busy. This reads the text, which a forwarded error keeps too. */
+export function hasTimedOut(error: unknown): boolean {
+  return errorText(error).includes(NO_RESPONSE);
+}
+
 function send(url: string, options: CallOptions): Promise<IncomingMessage> {
   const { method = 'GET', path, token, tls, socketPath, timeoutMs = TIMEOUT_MS, signal } = options;
   const body = options.body === undefined ? undefined : JSON.stringify(options.body);
@@ -81,7 +87,7 @@ function send(url: string, options: CallOptions): Promise<IncomingMessage> {
           })
         : plainRequest(target, { ...common, socketPath });
     request.setTimeout(timeoutMs, () =>
-      request.destroy(new Error(`no response within ${timeoutMs / 1_000} s`)),
+      request.destroy(new Error(`${NO_RESPONSE} ${timeoutMs / 1_000} s`)),
     );
     request.on('response', resolve);
     request.on('error', reject);

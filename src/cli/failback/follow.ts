@@ -21,7 +21,8 @@ export async function followFailback(
   using steps = new StepPrinter(output);
   steps.show(describeFailbackStep(first));
   return await follow(running, POLLING, status => {
-    const failback = status?.switchover?.failback;
+    if (status === undefined) return undefined;
+    const failback = status.switchover?.failback;
     if (failback?.started_at !== first.started_at)
       throw new SyncerError('INTERRUPTED', 'etcd-syncer was restarted: see `etcd-syncer status`');
     if (hasOutcome(failback)) return failback;

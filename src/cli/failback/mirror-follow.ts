@@ -3,7 +3,7 @@ import { pause } from '../../base/util/pause.ts';
 import { readProgress } from '../../mirror/failback/failback.ts';
 import type { Pair } from '../../mirror/failback/pair.ts';
 import type { Status } from '../../server/status/status.ts';
-import { StepPrinter } from '../service/follow.ts';
+import { isCopying, StepPrinter } from '../service/follow.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
 
 const POLL_MS = 250;
@@ -11,6 +11,8 @@ const POLL_MS = 250;
 const TURN_MS = 15_000;
 /** Long enough for a source that wants its members connected for five seconds before it adds one. */
 const START_MS = 60_000;
+/** A service that has stopped fails these at once, but a busy one takes a timeout for each. */
+const MAX_MISSED_POLLS = 4;
 const IN_FLIGHT_MS = 3_000;
 
 /** Returns the status of the pair's running etcd-syncer, or undefined if none responds. */
@@ -28,7 +30,9 @@ export async function followReversal(
   using steps = new StepPrinter(process.stderr);
   using tasks = new ServiceTasks();
   const startedMs = performance.now();
-  for (;;) {
+  let copyingMs = startedMs;
+  let pollsLeft = 0;
+  for (; ; await pause(POLL_MS, signal)) {
     const progress = await readProgress(pair).catch((error: unknown) => {
       steps.show(`waiting for the old source: ${errorText(error)}`);
       return 'seeding';
@@ -37,17 +41,20 @@ export async function followReversal(
       throw new SyncerError('FAILBACK_FAILED', 'the failback was aborted');
     const status = await readService();
     tasks.update(status);
+    pollsLeft = status === undefined ? pollsLeft - 1 : MAX_MISSED_POLLS;
+    if (status === undefined && pollsLeft > 0) continue;
     const hasTurned = status?.direction?.source === pair.promoted.clusterId.toString(16);
     if (progress === 'done' && (!hasTurned || status.phase === 'replicating')) return undefined;
     if (status === undefined) return 'no etcd-syncer is running at --http-url';
-    const waitedMs = performance.now() - startedMs;
-    refuseUnsavedWrites(status, waitedMs);
+    refuseUnsavedWrites(status, performance.now() - startedMs);
+    // The service downloads a whole snapshot before its first write to the old source.
+    if (hasTurned && isCopying(status)) copyingMs = performance.now();
+    const waitedMs = performance.now() - copyingMs;
     if (!hasTurned && waitedMs > TURN_MS)
       return `the running etcd-syncer ${status.version} has not reversed its direction`;
     if (progress === 'waiting' && waitedMs > START_MS)
       return `the reverse direction has not started: ${status.last_errors.at(-1)?.message ?? status.verdict?.text}`;
     if (hasTurned) steps.show(describeStep(status));
-    await pause(POLL_MS, signal);
   }
 }
 
@@ -59,10 +66,11 @@ function refuseUnsavedWrites({ last_errors }: Status, waitedMs: number): void {
     throw new SyncerError(code, latest.message);
 }
 
-function describeStep({ phase, verdict }: Status): string {
+function describeStep(status: Status): string {
+  const { verdict } = status;
   if (verdict?.state === 'bad')
     return `waiting, see \`etcd-syncer status\`${verdict.code ? ` (${verdict.code})` : ''}`;
-  return ['bootstrapping', 'catching-up'].includes(phase)
+  return isCopying(status)
     ? "copying the promoted cluster's data to the old source"
     : 'reversing the direction';
 }

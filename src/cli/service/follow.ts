@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { hasTimedOut } from '../../base/http/client.ts';
 import { startTask, type Task } from '../../base/tasks.ts';
 import { printable } from '../../base/util/printable.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
@@ -8,6 +9,8 @@ import { fetchStatus } from '../inspect/status.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
 
 const INTERVAL_GROWTH = 1.02;
+/** A process on a loaded host may miss polls for this long, whatever `maxOutageMs` says. */
+const BUSY_MS = 30_000;
 
 export interface Polling {
   readonly intervalMs: number;
@@ -41,7 +44,8 @@ export async function follow<Result>(
     signal?.throwIfAborted();
     const status = await fetchStatus(running).catch((error: unknown) => {
       if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
-      if (performance.now() - respondedMs < maxOutageMs) return undefined;
+      const limitMs = Math.max(maxOutageMs, hasTimedOut(error) ? BUSY_MS : 0);
+      if (performance.now() - respondedMs < limitMs) return undefined;
       // The cause is omitted, because `promote` takes a refused connection as its cue to do the
       // work itself, and the operator may have killed the process to stop the promotion.
       throw new SyncerError('STATUS_UNREACHABLE', outageText(errorText(error)));
@@ -51,6 +55,11 @@ export async function follow<Result>(
     const result = await onPoll(status);
     if (result !== undefined) return result;
   }
+}
+
+/** True while the service brings its standby up to date. Its verdict reports a stall. */
+export function isCopying({ phase, verdict }: Status): boolean {
+  return (phase === 'bootstrapping' || phase === 'catching-up') && verdict?.state !== 'bad';
 }
 
 /** Prints an operation's steps. The latest is also a task, so that a long one shows its duration. */

@@ -31,7 +31,8 @@ export async function findSimultaneous<Attempt extends { readonly started_at: st
   let isPlanning = isBusy(refusal);
   const polling = { intervalMs: POLL_MS, maxOutageMs: 0, outageText: String, signal };
   return await follow(running, polling, async status => {
-    const attempt = status && attemptOf(status);
+    if (status === undefined) return undefined;
+    const attempt = attemptOf(status);
     if (attempt !== undefined && attempt.started_at !== known?.started_at) return attempt;
     if (!isPlanning) throw refusal;
     isPlanning = await check().then(() => false, isBusy);

@@ -1,4 +1,5 @@
-import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError } from '../../base/errors/errors.ts';
+import { hasTimedOut } from '../../base/http/client.ts';
 import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import { whileAdvancing } from '../../base/util/while-advancing.ts';
@@ -63,7 +64,7 @@ export async function readUnlessBusy(port: MetricsPort): Promise<MemberMetrics |
   try {
     return await port.metrics();
   } catch (error) {
-    if (errorText(error).includes('no response within')) return undefined;
+    if (hasTimedOut(error)) return undefined;
     throw error;
   }
 }
