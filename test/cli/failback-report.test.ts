@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { mirrorEndText, mirrorPlanText } from '../../src/cli/failback/report.ts';
+import { endText, mirrorEndText, mirrorPlanText } from '../../src/cli/failback/report.ts';
 import type { MirrorFailbackPlan } from '../../src/mirror/failback/failback.ts';
 
 const PLAN: MirrorFailbackPlan = {
@@ -45,4 +45,14 @@ test.each([
 ])('the report with reversed=%s says: %s', (reversed, line) => {
   const text = mirrorEndText({ outcome: 'prepared', plan: PLAN, reversed, next_steps: ['Check.'] });
   expect(text.trim()).toBe(`${line}\n  1. Check.`);
+});
+
+test('a failback is not called complete while a member serves no reads', () => {
+  const counts = { common_revision: 5, revision: 5, changes: 0, leases: 0, users: 0, roles: 0 };
+  const saved = { ...counts, folder: '/saved', cancels_watches: true };
+  const status = { step: 'completed', from: 'a', to: 'b', started_at: '', saved } as const;
+  expect(endText(status)).toMatch(/^Failback complete/);
+  expect(endText({ ...status, warning: 'member m serves no reads' })).toMatch(
+    /^Cluster a is now the standby of cluster b, but member m serves no reads/,
+  );
 });

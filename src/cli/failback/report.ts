@@ -44,7 +44,7 @@ export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string
 }
 
 export function endText(
-  { from, to, saved, error, fenced }: FailbackStatus,
+  { from, to, saved, error, fenced, warning }: FailbackStatus,
   initialCluster?: string,
 ): string {
   if (saved === undefined)
@@ -53,7 +53,9 @@ export function endText(
       `Cluster ${from} has all its data and ${fenced ? 'keeps its virtual members' : 'accepts writes again'}, so keep clients away from it.`,
     ]);
   return textOf([
-    `Failback complete. Cluster ${from} is now the standby of cluster ${to}.`,
+    warning === undefined
+      ? `Failback complete. Cluster ${from} is now the standby of cluster ${to}.`
+      : `Cluster ${from} is now the standby of cluster ${to}, but ${warning}.`,
     ...savedLines(saved),
     ...(saved.cancels_watches || saved.watches_continue
       ? []

@@ -1,6 +1,4 @@
 import { SyncerError } from '../../base/errors/errors.ts';
-import { printable } from '../../base/util/printable.ts';
-import type { SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import { UNDO_PATHS } from '../../replica/rehearsal/routes.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { UndoPlan } from '../../server/promotion/undo.ts';
@@ -12,7 +10,13 @@ import { postAndWait } from '../service/long-request.ts';
 import { adviseStart, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
-import { AWAITING_SERVICE, followCatchUp, type UndoFlags, undoPromotion } from './undo.ts';
+import {
+  AWAITING_SERVICE,
+  followCatchUp,
+  type UndoFlags,
+  type Undone,
+  undoPromotion,
+} from './undo.ts';
 
 const POLLING = {
   intervalMs: 100,
@@ -62,7 +66,7 @@ async function followUndo(
   running: RunningSyncer,
   { started_at }: UndoStatus,
   signal: AbortSignal,
-): Promise<SaveOutcome> {
+): Promise<Undone> {
   using steps = new StepPrinter(process.stderr);
   return await follow(running, { ...POLLING, signal }, status => {
     if (status === undefined) steps.show(AWAITING_SERVICE);
@@ -73,10 +77,9 @@ async function followUndo(
         'etcd-syncer has restarted, or another instance has taken over: repeat the command';
       throw new SyncerError('INTERRUPTED', text);
     }
-    if (undo.step === 'completed' && undo.warning)
-      process.stderr.write(`Warning: ${printable(undo.warning)}\n`);
-    if (undo.step === 'completed' && undo.saved) return undo.saved;
-    if (undo.step === 'completed' && undo.unsaved) return { unsaved: undo.unsaved };
+    const { saved, unsaved, warning } = undo;
+    if (undo.step === 'completed' && saved) return { ...saved, warning };
+    if (undo.step === 'completed' && unsaved) return { unsaved, warning };
     if (undo.step === 'completed')
       throw new SyncerError('INTERRUPTED', 'a failover has ended the rehearsal');
     if (undo.step === 'rolled-back')

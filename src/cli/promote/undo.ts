@@ -16,7 +16,7 @@ import { RECENT_WRITE_MS } from '../../server/status/fields/old-source-status.ts
 import type { Status } from '../../server/status/status.ts';
 import type { ReadService } from '../failback/mirror-follow.ts';
 import { lastWriteLines } from '../failback/report.ts';
-import { StepPrinter } from '../service/follow.ts';
+import { isCopying, StepPrinter } from '../service/follow.ts';
 import { printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
@@ -39,12 +39,15 @@ export interface UndoFlags {
   readonly json?: boolean;
 }
 
+/** The warning says what is left to do, as for a member that serves no reads. */
+export type Undone = SaveOutcome & { readonly warning?: string | undefined };
+
 /** One mode's way to take back a promotion. */
 export interface UndoMethod {
   /** undefined if the standby is not promoted, as when the command is repeated. */
   readonly plan: UndoPlan | undefined;
   /** Saves the standby's own writes, and makes it a standby again. */
-  carryOut(): Promise<SaveOutcome>;
+  carryOut(): Promise<Undone>;
   /** Waits until the standby has caught up. Returns the reason if that cannot be awaited. */
   follow(): Promise<string | undefined>;
   readHold?(): Promise<WriteHoldStatus | undefined>;
@@ -58,6 +61,7 @@ interface UndoResult {
   readonly unsaved?: string;
   /** Why the standby is not known to have caught up. */
   readonly pending?: string | undefined;
+  readonly warning?: string | undefined;
   readonly write_hold?: WriteHoldStatus | undefined;
 }
 
@@ -98,9 +102,9 @@ async function carryOut(
     throw new SyncerError('CONFIG_INVALID', text);
   }
   await confirm(`Discard what clients have written to cluster ${id}?`, flags);
-  const saved = await method.carryOut();
+  const { warning, ...saved } = await method.carryOut();
   const copy = 'unsaved' in saved ? saved : { saved };
-  return { outcome: 'undone', plan, ...copy, pending: await method.follow() };
+  return { outcome: 'undone', plan, ...copy, warning, pending: await method.follow() };
 }
 
 /** See `UndoMethod.follow`. */
@@ -116,8 +120,7 @@ export async function followCatchUp(
     const { phase, verdict } = status ?? {};
     if (phase === 'replicating') return undefined;
     steps.show(status ? 'waiting for the standby to catch up' : AWAITING_SERVICE);
-    const isWorking = phase === 'bootstrapping' || phase === 'catching-up';
-    if (isWorking && verdict?.state !== 'bad') progressMs = performance.now();
+    if (status && isCopying(status)) progressMs = performance.now();
     if (performance.now() - progressMs < MAX_TROUBLE_MS) continue;
     return verdict ? `etcd-syncer reports "${verdict.text}"` : NO_RESPONSE;
   }
@@ -152,7 +155,8 @@ function useLines({ later_revisions: later }: UndoPlan, service: Status | undefi
   ].filter(line => line !== false);
 }
 
-function endLines({ outcome, plan, saved, unsaved, pending, write_hold }: UndoResult): string[] {
+function endLines(result: UndoResult): string[] {
+  const { outcome, plan, saved, unsaved, warning, pending, write_hold } = result;
   if (outcome === 'ready' && plan?.rehearsal === false)
     return [`The undo needs --cluster-id=${plan.standby_cluster_id} as a confirmation.`, outcome];
   if (outcome === 'ready' || outcome === 'not-ready') return [outcome.replace('-', ' ')];
@@ -166,6 +170,7 @@ function endLines({ outcome, plan, saved, unsaved, pending, write_hold }: UndoRe
     outcome === 'undone' ? 'The promotion is undone.' : 'The standby is not promoted.',
     pending && `It is not known to have caught up, because ${pending}.`,
     outcome === 'undone' && pending === undefined && 'The standby has caught up with the source.',
+    warning && `Warning: ${warning}`,
     write_hold?.suspends_forwarding
       ? `Warning: ${describeHold(write_hold)}. ${RELEASE_HOLD}`
       : plan?.rehearsal && `Once no client of the test is left, run ${CONFIRM_CLEANUP}.`,

@@ -76,11 +76,11 @@ export class Operations {
 
   get switchoverStatus(): SwitchoverAttempt | undefined {
     if (this.#switchover === undefined) return undefined;
-    const { status, seconds } = this.#switchover;
+    const { status, seconds, steps } = this.#switchover;
     if (seconds !== undefined) return { ...status, seconds };
     // The error says that it was rolled back, and the source may still be fenced.
     const { error: _, ...running } = status;
-    return running;
+    return steps.haveWritesResumed ? { ...running, writes_resumed: true } : running;
   }
 
   get failbackStatus(): FailbackStatus | undefined {
@@ -91,6 +91,7 @@ export class Operations {
       ...status,
       ...(staysFenced && { fenced: true }),
       ...(steps.saved && { saved: steps.saved }),
+      ...(steps.warning && { warning: steps.warning }),
     };
   }
 

@@ -53,6 +53,8 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   readonly plan: SwitchoverPlan;
   readonly startedAt: Date;
   waitingFor: () => string | undefined = () => this.#opened?.source.waitingFor();
+  /** See `awaitSeeded`. */
+  warning: string | undefined;
   readonly #host: OperationHost;
   readonly #options: FailbackOptions;
   readonly #logger: Logger;
@@ -210,7 +212,11 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     const { standbySaved } = this.#host.store.current.config.dataDir;
     while ((await standbySaved.read()) !== undefined) await pause(POLL_MS, this.#options.halt);
     this.waitingFor = () => "the old source's members to load their snapshot";
-    await awaitSeeded(this.#host.store.current, this.plan.source, this.#options.halt);
+    this.warning = await awaitSeeded(
+      this.#host.store.current,
+      this.plan.source,
+      this.#options.halt,
+    );
   }
 }
 

@@ -55,7 +55,7 @@ export async function awaitServing(
   member: Member,
   signal: AbortSignal,
 ): Promise<void> {
-  const name = `member ${formatId(member.id)}`;
+  const name = describeMember(member);
   using _ = startTask(`waiting for ${name} to load its data and apply its log`);
   const peers = new PeerPorts(cluster.http, cluster.clusterId, context.logger);
   const progress = catchUpProgress(context, { ...cluster, members: [member] });
@@ -74,22 +74,37 @@ export async function awaitServing(
 }
 
 /**
- * Waits until a seeded standby's members serve clients. Those that have stopped catching up are
- * only logged: they may be down, or lack the source for their reads.
+ * Waits until a seeded standby's members serve clients. Returns a warning that names those that do
+ * not: they may be slower than the majority, be down, or lack the source for their reads.
  */
 export async function awaitSeeded(
   context: Context,
   { clusterId, real }: { readonly clusterId: bigint; readonly real: readonly Member[] },
   signal: AbortSignal,
-): Promise<void> {
+): Promise<string | undefined> {
   using peers = await openPeerClient(standbyPeerSettings(context.config), context.logger);
   const cluster = { clusterId, members: real, http: peers.http, peerTls: peers.tls };
   const done = new AbortController();
   const until = AbortSignal.any([signal, done.signal]);
-  const waits = cluster.members.map(member => awaitServing(context, cluster, member, until));
-  const results = await mostSettled(waits, STRAGGLER_MS);
+  const problems = new Map(real.map(each => [each, `${describeMember(each)} serves no reads yet`]));
+  const waits = real.map(async member => {
+    try {
+      await awaitServing(context, cluster, member, until);
+      problems.delete(member);
+    } catch (error) {
+      if (!until.aborted) problems.set(member, errorText(error));
+      throw error;
+    }
+  });
+  await mostSettled(waits, STRAGGLER_MS);
   done.abort();
   signal.throwIfAborted();
-  for (const result of results)
-    if (result.status === 'rejected') context.logger.warn(errorText(result.reason));
+  if (problems.size === 0) return undefined;
+  const warning = `${[...problems.values()].join('; ')}: check \`etcd-syncer status\` before you rely on the standby`;
+  context.logger.warn(warning);
+  return warning;
+}
+
+function describeMember({ id, name }: Member): string {
+  return `member ${name || formatId(id)}`;
 }

@@ -428,11 +428,13 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     const failover = new AbortController();
     await using _ = startRepeating(async () => isFailoverRequested() && failover.abort(), POLL_MS);
     const standby = { clusterId: promotion.standby, real: pending.real };
-    await awaitSeeded(this.#context, standby, AbortSignal.any([halt, failover.signal])).catch(
-      (error: unknown) => {
-        if (!failover.signal.aborted) throw error;
-      },
-    );
+    try {
+      const until = AbortSignal.any([halt, failover.signal]);
+      const ofLate = await awaitSeeded(this.#context, standby, until);
+      this.#warning = [this.#warning, ofLate].filter(Boolean).join('; ') || undefined;
+    } catch (error) {
+      if (!failover.signal.aborted) throw error;
+    }
   }
 
   /** Without a base, a failover needs the standby's own data. Returns true if that is untouched. */

@@ -107,6 +107,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   #foundCut: Cut | undefined;
   #hasLeftSource = false;
   #isForced = false;
+  #isPromoted = false;
   #isFinished = false;
   /** undefined again once the next direction owns it. */
   #nextSource: SourceAccess | undefined;
@@ -125,6 +126,11 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     const own = plan.source.virtual.find(member => isOwn(member, switchoverAdvertiseUrls(config)));
     this.#claimed = ledBy(plan.source, own ?? plan.source.virtual[0]);
     this.#fencer = new Fencer(this.#context, { ...peers, cluster: this.#claimed });
+  }
+
+  /** The last virtual member's removal proves that the standby commits entries by itself. */
+  get haveWritesResumed(): boolean {
+    return this.#isPromoted || this.#host.sessionIn('current')?.session.removed.aborted === true;
   }
 
   /** Makes the claim succeed without the source. The operator vouches that it is down. */
@@ -261,6 +267,8 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     }
     if (this.#nextPurpose === 'claim') this.#sourceReady.abort();
     await this.#promoteStandby(this.#host.sessionIn('current'), cut);
+    this.#isPromoted = true;
+    this.waitingFor = () => 'replication to start in the new direction';
     await ensurePlannedLearner(this.#context, plan.standby, signal);
     await markStandbyPromoted(dataDir);
     return undefined;

@@ -22,6 +22,14 @@ test('a step is stuck only if it has no timeout and has lasted too long', () => 
   });
 });
 
+test('a slow cleanup after writes have resumed is not stuck', () => {
+  expect(verdictOf({ step: 'promoting', step_seconds: 20 }).state).toBe('bad');
+  expect(verdictOf({ step: 'promoting', step_seconds: 20, writes_resumed: true })).toMatchObject({
+    state: 'warning',
+    text: expect.stringContaining('the new primary accepts writes'),
+  });
+});
+
 test('a rollback is a warning for ten minutes, and a completed switchover is none', () => {
   const error = { code: 'SWITCHOVER_FAILED', message: 'the switchover was rolled back: timeout' };
   expect(verdictOf({ step: 'rolled-back', error }).text).toBe(`Replicating, but ${error.message}`);

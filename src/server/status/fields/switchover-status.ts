@@ -37,6 +37,8 @@ export interface SwitchoverAttempt {
   readonly step_seconds?: number;
   /** Completes the sentence "waiting for ...". */
   readonly waiting_for?: string;
+  /** Present at the end of `promoting`, once the new source accepts writes. */
+  readonly writes_resumed?: true;
   /** How long it took; present once it has an outcome. */
   readonly seconds?: number;
   /** Why it was rolled back. */
@@ -89,6 +91,8 @@ export interface FailbackStatus {
   readonly waiting_for?: string;
   /** Present from `seeding` on. */
   readonly saved?: SavedData;
+  /** Names the members that did not serve reads when it ended. */
+  readonly warning?: string;
   /** Present if the rollback has kept the virtual members of an interrupted switchover. */
   readonly fenced?: true;
   /** Why it was rolled back. */

@@ -31,14 +31,15 @@ export function assessSwitchover({
   step,
   step_seconds: seconds = 0,
   waiting_for,
+  writes_resumed,
 }: ActiveSwitchover): Assessment {
-  const stuck = seconds > STUCK_SECONDS ? WHEN_STUCK[step] : undefined;
+  const stuck = seconds > STUCK_SECONDS && !writes_resumed ? WHEN_STUCK[step] : undefined;
   if (stuck === undefined) {
     return {
       kind: 'switchover',
       seconds,
       state: 'warning',
-      text: `Switchover in progress: ${SWITCHOVER_STEPS[step]}`,
+      text: `Switchover in progress: ${writes_resumed ? 'the new primary accepts writes' : SWITCHOVER_STEPS[step]}`,
       detail: waiting_for === undefined ? '' : `Waiting for ${waiting_for}.`,
       action: 'Leave etcd-syncer running, and do not add or remove members of either cluster.',
     };
