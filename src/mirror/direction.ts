@@ -15,6 +15,7 @@ import { emptyDataDir, FormerState } from '../storage/data-dir/former-state.ts';
 import type { StoredDirection } from '../storage/data-dir/stored-direction.ts';
 import { carryReviews } from './failback/carried-auth.ts';
 import { ClusterReader, opposite } from './failback/cluster-reader.ts';
+import { ContinuedGrace } from './failback/continued-grace.ts';
 import { checkpointBetween, hasReplaced, type Sides } from './failback/plan.ts';
 import { canReverse, isStoredReversed, reverseConfig } from './failback/reverse-options.ts';
 import { isFailback } from './guards/refuse-reversed.ts';
@@ -22,6 +23,8 @@ import { findInstance } from './promote/standby-only/find-instance.ts';
 import { readRecord } from './promote/standby-only/record.ts';
 
 const POLL_MS = 1_000;
+/** Well below the time for which `failback` waits for the direction to change. */
+const GRACE_OVERLAP_MS = 8_000;
 
 interface ResolveOptions {
   readonly mayDiscardData: boolean;
@@ -34,7 +37,7 @@ interface ResolveOptions {
  * checkpoints say which is the source: a failback makes it the other one. The data directory
  * remembers the answer, for commands and for when a cluster is down.
  */
-export class Direction {
+export class Direction implements Disposable {
   /** Its `config` is the current direction's, and its `signal` is also aborted when that ends. */
   readonly context: ModeContext;
   readonly #configured: ModeContext;
@@ -47,6 +50,7 @@ export class Direction {
   #isPending = false;
   /** Set once another service has been found to run the reverse direction. */
   #isServedElsewhere = false;
+  #grace: { readonly isReversed: boolean; readonly continued: ContinuedGrace } | undefined;
 
   constructor(configured: ModeContext) {
     this.#configured = configured;
@@ -72,6 +76,10 @@ export class Direction {
     return stored && { source: stored.sourceId.toString(16), reversed: this.#isReversed };
   }
 
+  get leaseGrace(): Status['lease_grace'] {
+    return this.#grace?.continued.status;
+  }
+
   /** Why nothing can be promoted, if the reverse direction has not begun to overwrite the old source. */
   get unstartedFailback(): SyncerError | undefined {
     const text =
@@ -89,6 +97,7 @@ export class Direction {
     this.#stored = await this.#readStored();
     this.#use(isStoredReversed(config, this.#stored));
     if (!mayDiscardData) return;
+    if (this.#stored !== undefined && !hasTurned) this.#continueGrace(this.#isReversed);
     using reader = new ClusterReader(this.#configured);
     const sides = await this.#readAtStart(reader, hasTurned, wait);
     if (sides === undefined) return;
@@ -98,6 +107,7 @@ export class Direction {
     const hasFailedBack = hasReplaced(current);
     this.#isPending = isPending(checkpoint);
     if (isReversed && !hasFailedBack) return;
+    if (hasFailedBack) this.#continueGrace(isReversed);
     const wasAborted = this.#stored !== undefined && checkpoint?.opening !== undefined;
     if (hasFailedBack || wasAborted) await this.#discardOtherDirection(current);
     await this.#store(isReversed, hasFailedBack ? current.source.clusterId : undefined);
@@ -126,6 +136,21 @@ export class Direction {
     await this.#check(reader, signal);
   }
 
+  [Symbol.dispose](): void {
+    this.#grace?.continued[Symbol.dispose]();
+  }
+
+  /** Call this for a direction that a failback has led to. It may be repeated. */
+  #continueGrace(isReversed: boolean): ContinuedGrace {
+    if (this.#grace?.isReversed !== isReversed) {
+      const { config } = this.#configured;
+      const context = { ...this.#configured, config: isReversed ? reverseConfig(config) : config };
+      this.#grace?.continued[Symbol.dispose]();
+      this.#grace = { isReversed, continued: new ContinuedGrace(context) };
+    }
+    return this.#grace.continued;
+  }
+
   async #poll(isPromoted: () => boolean, signal: AbortSignal): Promise<void> {
     if (!canReverse(this.#configured.config)) return;
     using reader = new ClusterReader(this.#configured);
@@ -146,6 +171,12 @@ export class Direction {
       const sides = await orAborted(reader.readBoth(), signal);
       const { source, destination } = wasReversed ? opposite(sides) : sides;
       const isReversed = await orAborted(this.#decide(reader, sides), signal);
+      // The promotion renews the leases until the direction changes, so there is no gap.
+      if (isReversed !== wasReversed && hasReplaced(opposite({ source, destination })))
+        await Promise.race([
+          this.#continueGrace(isReversed).started,
+          pause(GRACE_OVERLAP_MS, signal),
+        ]);
       if (turn !== this.#turn || wasReversed !== this.#isReversed) return undefined;
       if (isReversed === wasReversed) {
         this.#isPending = isPending(checkpointBetween(source, destination));

@@ -139,6 +139,7 @@ export class MirrorMode implements Mode {
       member_lists: this.#members.lists,
       tokens: this.#indexes.status,
       direction: this.#direction.status,
+      lease_grace: this.#direction.leaseGrace,
       old_source: this.#oldSource.status,
       rehearsal: this.#rehearsal,
       // Once a promotion has opened the destination to clients, writes at the source are not lag.
@@ -175,9 +176,10 @@ export class MirrorMode implements Mode {
 
   async run(): Promise<void> {
     const isService = !this.#instance.promoter.isPromoteCommand;
+    using _direction = this.#direction;
     await using _oldSource = isService ? this.#oldSource.start() : undefined;
     await using _members = isService ? this.#members.start() : undefined;
-    await using _direction = isService ? this.#direction.watch(() => this.#isPromoted) : undefined;
+    await using _failback = isService ? this.#direction.watch(() => this.#isPromoted) : undefined;
     await using _rehearsal = this.#instance.rehearsal.start();
     await using _failover = isService ? this.#failover.start() : undefined;
     await using _indexes = isService ? this.#indexes.start() : undefined;

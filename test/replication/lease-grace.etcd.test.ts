@@ -38,6 +38,12 @@ async function untilTtlsStored({ standby }: Pair): Promise<void> {
   await until(async () => (await keysAt(standby, '__')).includes('/ttls/'), 'the stored TTLs');
 }
 
+async function outlastLease(cluster: EtcdCluster, ttl: number): Promise<void> {
+  const id = (await cluster.etcdctl(['lease', 'grant', `${ttl}`])).split(' ')[1];
+  await run(cluster, `put own v --lease=${id}`);
+  await until(async () => (await keysAt(cluster, 'own')) === '', 'a longer lease to expire');
+}
+
 /** The lock expires first, and only then does the owner of svc/0 arrive. */
 async function expectGrace(pair: Pair, leases: string[], ttl: number, flags: string[] = []) {
   const { standby } = pair;
@@ -113,15 +119,43 @@ longTest.for(MODES)('with %s, a restarted service continues the grace', async mo
   await syncer.until(({ promotion }) => promotion?.lease_grace?.leases === 2);
   await syncer.kill();
   syncer.start();
-  const id = (await standby.etcdctl(['lease', 'grant', '20'])).split(' ')[1];
-  await run(standby, `put own v --lease=${id}`);
-  await until(async () => (await keysAt(standby, 'own')) === '', 'a longer lease to expire');
+  await outlastLease(standby, 20);
   expect(await keysAt(standby), syncer.output).toBe('svc/0,svc/1');
   await until(
     () => /svc\/1.*settled the leases|settled the leases.*svc\/1/.test(syncer.output),
     'the report in the log',
   );
   expect(await keysAt(standby)).toBe('');
+});
+
+async function failBackDuringGrace(pair: Pair): Promise<void> {
+  await loseSource(pair, 12);
+  await pair.command([...FAIL_OVER, ...graceOf(180), '--leases-in-background']);
+  await Promise.all(pair.source.members.map(member => member.start()));
+  await pair.command(['failback', '--yes']);
+}
+
+async function expectRunningGrace({ source, standby, syncer }: Pair): Promise<void> {
+  await outlastLease(standby, 13);
+  expect(await keysAt(standby), syncer.output).toBe('svc/0,svc/1');
+  await syncer.caughtUp();
+  expect(await keysAt(source)).toBe('svc/0,svc/1');
+  expect((await syncer.status()).lease_grace?.leases).toBe(2);
+}
+
+longTest("a replica's grace outlasts a failback", async () => {
+  await using pair = await startPair(['--mode=replica', '--after-promote']);
+  await failBackDuringGrace(pair);
+  await expectRunningGrace(pair);
+});
+
+longTest("a mirror's grace outlasts a failback, and a restart after it", async () => {
+  await using pair = await startPair(['--after-promote']);
+  await failBackDuringGrace(pair);
+  await expectRunningGrace(pair);
+  await pair.syncer.kill();
+  pair.syncer.start();
+  await expectRunningGrace(pair);
 });
 
 longTest(

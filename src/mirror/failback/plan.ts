@@ -5,7 +5,7 @@ import { FAILBACK_WRITER, stageOf } from '../../checkpoint/stage.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { ClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
-import { remainingGrace } from '../../clusters/inherited-leases/grace.ts';
+import { type GraceOptions, remainingGrace } from '../../clusters/inherited-leases/grace.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { Config } from '../../config/options.ts';
 import { STATES } from '../guards/state-table.ts';
@@ -95,10 +95,7 @@ function hasSameFilter(clusters: Clusters, config: Config, reverse: Config): boo
 
 export function checkpointWarnings({ old, promoted }: Clusters): readonly string[] {
   const record = checkpointBetween(old, promoted);
-  const graceSeconds = graceLeftIn(record);
   return [
-    graceSeconds > 0 &&
-      `a failback now ends the promotion's --lease-grace ${graceSeconds} s early, and clients that have not reached the promoted cluster can lose their leased keys one TTL later: wait that long unless all have moved`,
     record?.opening?.areLeasesSettled === false &&
       'the promotion has not finished revoking unused leases: after a failback now, those that still have a raised TTL expire only after --lease-ttl-floor',
     !isWholeCopy(record) &&
@@ -113,10 +110,12 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
   ].filter(text => text !== false);
 }
 
-function graceLeftIn(record: Checkpoint | undefined): number {
-  const opening = record?.opening;
-  if (opening?.areLeasesSettled !== false) return 0;
-  return Math.ceil(remainingGrace(opening, opening.openMs ?? opening.atMs).leaseGrace);
+/** Returns what is left of the promotion's --lease-grace, if anything is. */
+export function unfinishedGrace({ old, promoted }: Clusters): GraceOptions | undefined {
+  const opening = promotionOf(checkpointBetween(old, promoted));
+  if (opening?.openMs === undefined) return undefined;
+  const rest = remainingGrace(opening, opening.openMs);
+  return rest.leaseGrace > 0 ? rest : undefined;
 }
 
 /**

@@ -177,7 +177,7 @@ export interface Status extends SourceSections {
   readonly revision_skip?: SkipStatus | undefined;
   /** Where --lease-grace does not fit the known leases. */
   readonly grace_warnings?: readonly string[] | undefined;
-  /** Replica mode: the grace that this instance keeps up, even if another one has promoted. */
+  /** The grace that this instance keeps up, whichever has promoted. A mirror has it only after a failback. */
   readonly lease_grace?: PromotionStatus['lease_grace'];
   readonly tokens?: TokenStatus | undefined;
   /** The value of --mode; undefined = the process runs an older release. */

@@ -8,6 +8,7 @@ import {
   findReversal,
   hasReplaced,
   reverseCheckpoint,
+  unfinishedGrace,
 } from '../../../src/mirror/failback/plan.ts';
 import { reverseConfig } from '../../../src/mirror/failback/reverse-options.ts';
 import { useFakeClock } from '../../kit/clock.ts';
@@ -92,12 +93,13 @@ test('stores the saved revision in a format that earlier releases refuse', () =>
   expect(decodeCheckpoint(bytes)).toEqual({ ...REVERSE, source: 'watch' });
 });
 
-test('the plan says how much of a lease grace the failback would cut off', () => {
+test('a failback continues only what is left of the lease grace', () => {
   useFakeClock();
-  const warningsAfter = (ms: number) => {
-    const promoted = promotedAt(Date.now() - ms, { leaseGrace: 180, areLeasesSettled: false });
-    return checkpointWarnings(clusters([], [from(A, promoted)])).join();
+  const options = { leaseGrace: 180, leaseGracePrefixes: ['svc/'] };
+  const restAfter = (ms: number) => {
+    const promoted = promotedAt(1, { ...options, openMs: Date.now() - ms });
+    return unfinishedGrace(clusters([], [from(A, promoted)]));
   };
-  expect(warningsAfter(60_000)).toContain('--lease-grace 120 s early');
-  expect(warningsAfter(180_000)).not.toContain('--lease-grace');
+  expect(restAfter(60_000)).toEqual({ ...options, leaseGrace: 120 });
+  expect(restAfter(180_000)).toBeUndefined();
 });
