@@ -1,5 +1,5 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { followReversal } from '../../src/cli/failback/mirror-follow.ts';
+import { followReversal, type ReadService } from '../../src/cli/failback/mirror-follow.ts';
 import type { Pair } from '../../src/mirror/failback/pair.ts';
 import type { Status } from '../../src/server/status/status.ts';
 import { useFakeClock } from '../kit/clock.ts';
@@ -11,6 +11,15 @@ vi.mock('../../src/mirror/failback/failback.ts', () => ({
   readProgress: async () => (performance.now() < DOWNLOAD_MS ? 'waiting' : 'done'),
 }));
 
+async function follow(readService: ReadService): Promise<string> {
+  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
+  onTestFinished(() => write.mockRestore());
+  const pair = { promoted: { clusterId: 0xbn } } as Pair;
+  const obstacle = followReversal(pair, readService, new AbortController().signal);
+  await vi.advanceTimersByTimeAsync(DOWNLOAD_MS);
+  return (await obstacle) ?? 'done';
+}
+
 test.each<[string, (ms: number) => Status['phase'] | undefined, RegExp]>([
   ['downloads for long', () => 'bootstrapping', /^done/],
   ['misses a poll', ms => (ms === 1_000 ? undefined : 'bootstrapping'), /^done/],
@@ -18,14 +27,26 @@ test.each<[string, (ms: number) => Status['phase'] | undefined, RegExp]>([
   ['cannot join its source', () => 'seating', /has not started/],
 ])("a mirror's failback follows a service that %s", async (_, phaseAt, expected) => {
   useFakeClock();
-  const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
-  onTestFinished(() => write.mockRestore());
   const readService = async (): Promise<Status | undefined> => {
     const phase = performance.now() < DOWNLOAD_MS ? phaseAt(performance.now()) : 'replicating';
     return phase && ({ ...FOLLOWING, phase, direction: { source: 'b' } } as Status);
   };
-  const pair = { promoted: { clusterId: 0xbn } } as Pair;
-  const obstacle = followReversal(pair, readService, new AbortController().signal);
-  await vi.advanceTimersByTimeAsync(DOWNLOAD_MS);
-  expect((await obstacle) ?? 'done').toMatch(expected);
+  expect(await follow(readService)).toMatch(expected);
+});
+
+test("a mirror's failback waits for the changes made during the copy, but not for later ones", async () => {
+  useFakeClock();
+  vi.advanceTimersByTime(DOWNLOAD_MS);
+  let confirmed = 9;
+  const readService = async (): Promise<Status> => {
+    confirmed += 1;
+    return {
+      ...FOLLOWING,
+      direction: { source: 'b', reversed: true },
+      positions: { ...FOLLOWING.positions, confirmed },
+      lag: { ...FOLLOWING.lag, entries: 5 },
+    };
+  };
+  expect(await follow(readService)).toBe('done');
+  expect(confirmed).toBe(15);
 });

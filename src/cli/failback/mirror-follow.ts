@@ -19,8 +19,9 @@ const IN_FLIGHT_MS = 3_000;
 export type ReadService = () => Promise<Status | undefined>;
 
 /**
- * Waits while the running etcd-syncer seeds the old source. Returns undefined once that is done, or
- * else why it has not begun. Throws if the failback was aborted, or replication has stopped.
+ * Waits while the running etcd-syncer seeds the old source and applies the changes made meanwhile.
+ * Returns undefined once that is done, or else why it has not begun.
+ * Throws if the failback was aborted, or replication has stopped.
  */
 export async function followReversal(
   pair: Pair,
@@ -32,6 +33,7 @@ export async function followReversal(
   const startedMs = performance.now();
   let copyingMs = startedMs;
   let pollsLeft = 0;
+  let backlogEnd: number | undefined;
   for (; ; await pause(POLL_MS, signal)) {
     const progress = await readProgress(pair).catch((error: unknown) => {
       steps.show(`waiting for the old source: ${errorText(error)}`);
@@ -44,7 +46,12 @@ export async function followReversal(
     pollsLeft = status === undefined ? pollsLeft - 1 : MAX_MISSED_POLLS;
     if (status === undefined && pollsLeft > 0) continue;
     const hasTurned = status?.direction?.source === pair.promoted.clusterId.toString(16);
-    if (progress === 'done' && (!hasTurned || status.phase === 'replicating')) return undefined;
+    if (progress === 'done' && !hasTurned) return undefined;
+    if (progress === 'done' && status?.phase === 'replicating') {
+      // The target is fixed, because the lag behind a busy cluster may never be zero.
+      backlogEnd ??= status.positions.confirmed + status.lag.entries;
+      if (status.positions.confirmed >= backlogEnd) return undefined;
+    }
     if (status === undefined) return 'no etcd-syncer is running at --http-url';
     refuseUnsavedWrites(status, performance.now() - startedMs);
     // The service downloads a whole snapshot before its first write to the old source.
@@ -70,6 +77,7 @@ function describeStep(status: Status): string {
   const { verdict } = status;
   if (verdict?.state === 'bad')
     return `waiting, see \`etcd-syncer status\`${verdict.code ? ` (${verdict.code})` : ''}`;
+  if (status.phase === 'replicating') return 'applying the changes made during the copy';
   return isCopying(status)
     ? "copying the promoted cluster's data to the old source"
     : 'reversing the direction';

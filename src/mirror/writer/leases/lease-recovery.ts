@@ -1,7 +1,9 @@
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyRecord, LeaseRecord, StateReader } from '../../../base/model/changes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
+import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
+import { formatCountOf } from '../../../base/util/units.ts';
 import type { Checkpoint } from '../../../checkpoint/types.ts';
 import type { TxnLimits } from '../../../config/txn-limits.ts';
 import { leaseTimes, visibleLeaseIds } from '../../../etcd/client/leases.ts';
@@ -166,6 +168,7 @@ export class LeaseRecovery {
     }
     if (grants.size === 0) return;
     this.#count += 1;
+    using _ = startTask(`restoring ${formatCountOf(grants.size, 'lost lease')}`);
     const { commits } = this.#options;
     // Once the leases are granted again, a process that restarts after a crash could not tell that
     // their keys are missing. `whileIncomplete` records that in the destination's checkpoint.
