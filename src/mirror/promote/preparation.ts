@@ -12,8 +12,11 @@ import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { raiseIndex } from './raise-index.ts';
 import type { PromotionReadiness } from './readiness.ts';
-import { chooseWork } from './revisions.ts';
+import { chooseWork, extendTarget } from './revisions.ts';
 import type { StepTracker } from './step-tracker.ts';
+
+/** The duration of fewer writes shows the latency of the destination, not its speed. */
+const MIN_TIMED_WRITES = 1_000;
 
 interface PreparationOptions extends Pick<PromotionOptions, 'request' | 'clusterId'> {
   readonly readiness: PromotionReadiness;
@@ -69,7 +72,7 @@ export class Preparation {
     if (bumpTo !== undefined) {
       this.#steps.enter('raising the revision');
       const revisions = this.#revisions(replication, signal);
-      await revisions.raise(bumpTo);
+      const target = await this.#outrunSource(revisions, bumpTo, startedMs);
       const { missed = 0 } = await retired();
       // The source accepted `missed` writes after replication ended, and clients hold those
       // revisions too.
@@ -77,9 +80,9 @@ export class Preparation {
       this.#readiness.record({ isRaised });
       const text = 'the source received writes after replication ended';
       if (missed > 0) this.#context.logger.warn({ missed, isRaised }, text);
-      if (missed > 0 && isRaised) await revisions.raise(bumpTo + missed);
+      if (missed > 0 && isRaised) await revisions.raise(target + missed);
       this.#steps.enter('writing keys once more');
-      await revisions.rewriteKeys(bumpTo + missed);
+      await revisions.rewriteKeys(target + missed);
     }
     await this.raiseIndex(replication, signal);
     // The leases' owners stay at the source, so the raised TTLs must still cover an outage.
@@ -113,6 +116,30 @@ export class Preparation {
       signal,
     });
     this.#readiness.record({ tokens });
+  }
+
+  /** Raises the revision above `bumpTo`, and further as `extendTarget` asks. Returns the last target. */
+  async #outrunSource(
+    revisions: PromotionRevisions,
+    bumpTo: number,
+    startedMs: number,
+  ): Promise<number> {
+    const { facts } = this.#readiness;
+    const raisingMs = performance.now();
+    let target = bumpTo;
+    for (;;) {
+      await revisions.raise(target);
+      const nowMs = performance.now();
+      const written = target - facts.destinationRevision;
+      const measured = written < MIN_TIMED_WRITES ? facts.work?.rates?.revisions : undefined;
+      const speed = measured ?? (1_000 * written) / (nowMs - raisingMs);
+      const seconds = (nowMs - startedMs) / 1_000;
+      const extended = extendTarget(facts, this.#options.request, { target, seconds, speed });
+      if (extended === undefined) return target;
+      const text = 'skipping the revisions that the source may issue during the promotion';
+      this.#context.logger.info({ count: extended - target }, text);
+      target = extended;
+    }
   }
 
   #revisions(replication: PromotionPipeline, signal: AbortSignal): PromotionRevisions {

@@ -31,6 +31,10 @@ const SMALL_WORK_WRITES = 5_000;
  * quota, with about 20 MiB.
  */
 const MAX_UNCOMPACTED_WRITES = 50_000;
+/** Work that ends this soon is not extended, because clients need longer than that to switch. */
+const QUICK_SECONDS = 2;
+/** An extension allows this long for opening the destination, and for errors in its estimate. */
+const RESERVE_SECONDS = 3;
 
 /**
  * Returns the highest revision that the source may have assigned, based on the entries known to
@@ -78,6 +82,44 @@ export async function chooseWork(
   return { work: await estimate(usual), coversOutage: false };
 }
 
+interface RaiseProgress {
+  /** The revision that the destination has passed. */
+  readonly target: number;
+  /** The time since replication ended. */
+  readonly seconds: number;
+  /** The revisions that the destination writes per second. */
+  readonly speed: number;
+}
+
+/**
+ * Returns a higher target if a source that is only cut off would pass the present one before clients
+ * can switch. It allows for its own writes, and for the keys and leases that follow. Returns
+ * undefined if none is needed, or if the destination cannot get ahead within --bump-limit.
+ */
+export function extendTarget(
+  facts: PromotionFacts,
+  { bumpLimit }: PromotionRequest,
+  { target, seconds, speed }: RaiseProgress,
+): number | undefined {
+  const { work, sourceRate = 0, leasesRaised = 0, destinationRevision } = facts;
+  if (work === undefined || facts.isSourceAnswering || speed <= sourceRate) return undefined;
+  const workSeconds = seconds + secondsFor({ ...work, revisions: 0 });
+  const untilOpen = workSeconds + leasesRaised / speed;
+  const reached = Math.max(target, destinationRevision);
+  const shortfall = sourceRevisionAfter(facts, untilOpen) - reached;
+  if (untilOpen <= QUICK_SECONDS || shortfall <= 0) return undefined;
+  const extraSeconds = (shortfall + sourceRate * RESERVE_SECONDS) / (speed - sourceRate);
+  const extended = reached + Math.ceil(speed * extraSeconds);
+  const writes = extended - destinationRevision + work.keys;
+  return workSeconds + extraSeconds <= bumpLimit && fitsQuota(writes, facts) ? extended : undefined;
+}
+
+/** Estimates the source's revision this long after the end of replication. */
+function sourceRevisionAfter(facts: PromotionFacts, seconds: number): number {
+  const msSinceCaughtUp = (facts.msSinceCaughtUp ?? 0) + 1_000 * seconds;
+  return highestRevision(facts) + unseenRevisions({ ...facts, msSinceCaughtUp });
+}
+
 /** Estimates the duration of the work at the measured rates. */
 function secondsFor({ revisions, keys, rates }: RevisionWork): number {
   return rates === undefined ? 0 : revisions / rates.revisions + keys / rates.keys;
@@ -97,12 +139,12 @@ export function shouldRaiseRevision(facts: PromotionFacts, request: PromotionReq
   return work !== undefined && isNeeded(work) && fitsLimit(work, facts, request);
 }
 
-function fitsLimit(
-  work: RevisionWork,
-  { mayCompact }: PromotionFacts,
-  request: PromotionRequest,
-): boolean {
-  if (mayCompact === false && work.revisions + work.keys > MAX_UNCOMPACTED_WRITES) return false;
+function fitsQuota(writes: number, { mayCompact }: PromotionFacts): boolean {
+  return mayCompact !== false || writes <= MAX_UNCOMPACTED_WRITES;
+}
+
+function fitsLimit(work: RevisionWork, facts: PromotionFacts, request: PromotionRequest): boolean {
+  if (!fitsQuota(work.revisions + work.keys, facts)) return false;
   return isSmallWork(work) || secondsFor(work) <= request.bumpLimit;
 }
 
@@ -141,8 +183,7 @@ export function revisionWarnings(
     return lowRevisionWarnings(facts, `remove --bump-limit=0, or afterwards ${RESTART_CLIENTS}`);
   }
   if (work === undefined) return [];
-  const reached = Math.max(facts.destinationRevision, revisionTarget(facts, request) + 1);
-  const partition = partitionWarnings(facts, reached);
+  const partition = predictPartitionWarnings(facts, work, request);
   if (!isNeeded(work)) return partition;
   if (!shouldRaiseRevision(facts, request))
     return lowRevisionWarnings(facts, remedy(facts, work, request));
@@ -199,13 +240,25 @@ function remedy(
  * assigned more revisions, also while a slow promotion was running.
  */
 function partitionWarnings(facts: PromotionFacts, reached: number): PromotionIssue[] {
-  const { msSinceCaughtUp = 0, preparationMs = 0 } = facts;
+  const { preparationMs = 0 } = facts;
   const isSlow = preparationMs > 1_000 * SLOW_PROMOTION_SECONDS;
-  const outage = isSlow ? { ...facts, msSinceCaughtUp: msSinceCaughtUp + preparationMs } : facts;
-  const estimate = highestRevision(facts) + unseenRevisions(outage);
+  const estimate = sourceRevisionAfter(facts, isSlow ? preparationMs / 1_000 : 0);
   if ((facts.coversOutage && !isSlow) || reached === 0 || reached > estimate) return [];
   const text = `if the source kept serving clients, it may have reached about revision ${formatCount(estimate)}, and the destination ${facts.endedAt === undefined ? 'will be' : 'is'} at ${formatCount(reached)}: in that case, ${RESTART_ADVICE}`;
   return [{ code: 'DEST_REVISION_LOW', text }];
+}
+
+function predictPartitionWarnings(
+  facts: PromotionFacts,
+  work: RevisionWork,
+  request: PromotionRequest,
+): PromotionIssue[] {
+  const target = revisionTarget(facts, request);
+  const seconds = secondsFor({ ...work, keys: 0 });
+  const speed = work.rates?.revisions ?? 0;
+  if (extendTarget(facts, request, { target, seconds, speed }) !== undefined) return [];
+  const reached = Math.max(facts.destinationRevision, target + 1);
+  return partitionWarnings({ ...facts, preparationMs: 1_000 * secondsFor(work) }, reached);
 }
 
 /**

@@ -402,9 +402,11 @@ export class Leader {
    * Decides whether the log restarts with a snapshot of the standby itself, which cancels the
    * members' watches. If so, the caller guarantees that the snapshot is on disk and that no later
    * entry changes data.
+   *
+   * @param minJump the snapshot skips at least this many revisions
    */
-  decideReset(hasSnapshot: boolean): LeaderReady {
-    if (hasSnapshot) this.#promotion.wantsReset = this.#promotion.isResetDue;
+  decideReset(hasSnapshot: boolean, minJump = 0): LeaderReady {
+    if (hasSnapshot) this.#promotion.requestReset(minJump);
     else this.#promotion.isResetDue = false;
     this.#requestNextRecord();
     return this.#ready();

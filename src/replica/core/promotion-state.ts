@@ -1,4 +1,5 @@
 import { type Ending, PROMOTED, rehearsingSince } from './ending.ts';
+import { RESET_REVISIONS } from './skip-revisions.ts';
 
 /**
  * Which watches a failover leaves working: none, those that are open at the standby
@@ -116,6 +117,12 @@ export class PromotionState implements SkipProgress {
     this.isSkipping = owed > 0;
     this.jump = jump;
     this.isResetDue ||= jump > 0;
+  }
+
+  /** The jump is final once the reset is recorded, because all members must get the same revision. */
+  requestReset(minJump: number): void {
+    this.wantsReset = this.isResetDue;
+    if (this.wantsReset && minJump > RESET_REVISIONS) this.jump = Math.max(this.jump, minJump);
   }
 
   markReset(index: number): void {

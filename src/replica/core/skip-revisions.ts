@@ -10,7 +10,7 @@ import { Writer } from '../../etcd/wire/cursor.ts';
 /** A long skip is written in rounds of this many, because the leader keeps its entries in memory. */
 const ROUND_REVISIONS = 100_000;
 /** The snapshot of seeding/watch-reset.ts skips at least this many more. */
-const RESET_REVISIONS = 100_000;
+export const RESET_REVISIONS = 100_000;
 /**
  * The user for the requests built here, in case auth is enabled. The highest possible auth revision
  * is never rejected as stale.

@@ -12,7 +12,7 @@ import { requestId } from '../../learner/membership/request-id.ts';
 import { countWrites } from '../../learner/node/late-writes.ts';
 import {
   estimateLostRevisions,
-  MIN_SKIPPED_REVISIONS,
+  jumpToCover,
   planSkip,
   type SkipOptions,
   type SkipPlan,
@@ -24,7 +24,6 @@ import { encodePromotionMark } from '../cluster/promotion-mark.ts';
 import { describeUnstarted, unstartedIn } from '../cluster/standby-cluster.ts';
 import { type Ending, PROMOTED, type Rehearsing, rehearsingSince } from '../core/ending.ts';
 import { extendLeases } from '../core/extend-leases.ts';
-import type { PendingSkip } from '../core/promotion-state.ts';
 import type { Problem } from '../core/readiness.ts';
 import {
   clearNoSpace,
@@ -46,6 +45,7 @@ import type { ReplicaSession } from '../session/session.ts';
 import { Announcement } from './announcement.ts';
 import { isLogComplete } from './failover-blocker.ts';
 import { readLeasesToExtend } from './granted-leases.ts';
+import { pendingSkip, readOutage } from './pending-skip.ts';
 import type { Promotable, TransferHooks } from './promotable.ts';
 import { checkRehearsal, requireNoForwarding } from './rehearsal-checks.ts';
 import { saveFirstBase } from './standby-base.ts';
@@ -141,6 +141,11 @@ export class PromotableStandby implements Promotable {
 
   get revisionAtEnd(): number | undefined {
     return this.#revisionAtEnd;
+  }
+
+  get skippedRevisions(): number | undefined {
+    const [from, to] = [this.#revisionAtEnd, this.#session.watchReset.revision ?? this.#skippedTo];
+    return from === undefined || to === undefined ? undefined : to - from;
   }
 
   get isLeading(): boolean {
@@ -412,7 +417,7 @@ export class PromotableStandby implements Promotable {
         revision => this.#buildSkipRound(revision),
         until,
       );
-      const hasSnapshot = await node.promotion.resetWatches(until);
+      const hasSnapshot = await node.promotion.resetWatches(until, () => this.#minJump());
       // A member that is loading the snapshot cannot campaign, which would look like a stall.
       if (hasSnapshot) await findApplied(this.#context, this.#session, until);
       await loading;
@@ -490,22 +495,15 @@ export class PromotableStandby implements Promotable {
     node.committed(log.lastIndex);
   }
 
-  /** Uses the stored figures where this session has measured none. */
   async lostRevisions(): Promise<number> {
-    const { rate, msSinceCaughtUp } = this.#session.link.leaderCommit;
-    const { lastCaughtUp } = this.#context.config.dataDir;
-    const sinceMs = msSinceCaughtUp ?? (await lastCaughtUp.sinceMs()) ?? 0;
-    return estimateLostRevisions(rate || (await lastCaughtUp.rate()), sinceMs / 1_000);
+    const { rate, seconds } = await readOutage(this.#context, this.#session);
+    return estimateLostRevisions(rate, seconds);
   }
 
-  /** Extends the recorded skip if it would not pass the revisions that a rehearsal's clients have seen. */
-  #pendingSkip(revision: number): PendingSkip {
-    const { node, options, readiness } = this.#session;
-    const { owed, jump, isSkipping, keepsHistory: skipCompaction } = node.leader.skip;
-    const rehearsed = (options.undo?.()?.seenRevision ?? 0) + MIN_SKIPPED_REVISIONS - revision;
-    if (isSkipping || rehearsed <= owed + jump) return { owed, jump };
-    const plan = planSkip(rehearsed, { skipCompaction }, readiness.figures);
-    return { owed: plan.written, jump: plan.jump };
+  /** A rehearsal has no source to outrun, and its jump would remain in the standby's raft index. */
+  async #minJump(): Promise<number> {
+    if (this.ending?.kind === 'rehearsal') return 0;
+    return jumpToCover(await readOutage(this.#context, this.#session));
   }
 
   #awaitRevision(signal: AbortSignal): Promise<number> {
@@ -515,8 +513,9 @@ export class PromotableStandby implements Promotable {
 
   async #buildSkipRound(revision: number): Promise<SkipRound> {
     const { config, logger } = this.#context;
+    const outage = await readOutage(this.#context, this.#session);
     const { ending, skip } = this.#session.node.leader;
-    const { owed, jump } = this.#pendingSkip(revision);
+    const { owed, jump } = pendingSkip(this.#session, outage, revision, this.#revisionAtEnd);
     if (!skip.isSkipping) {
       this.#revisionAtEnd = revision;
       await this.#storeCommonRevision(stored => revision - this.#countUncommitted(stored));

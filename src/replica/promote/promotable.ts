@@ -45,6 +45,8 @@ export interface Promotable {
    * none.
    */
   readonly revisionAtEnd: number | undefined;
+  /** How many revisions entries and the snapshot have skipped since `revisionAtEnd`. */
+  readonly skippedRevisions?: number | undefined;
   /**
    * False while etcd-syncer still needs the source's commit index to campaign, or a majority of the
    * members is disconnected.

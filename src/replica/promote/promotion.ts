@@ -276,6 +276,7 @@ export class ReplicaPromotion implements Promotion {
       await this.#transferLeadership(isResumed, until);
       await this.#countMissed();
       this.#extraWarnings.push(...(await standby.checkAnnouncement()));
+      await this.#warnIfOvertaken();
       this.#promotedAt = new Date();
       this.#seconds = (performance.now() - this.#startedMs) / 1_000;
       const next =
@@ -283,7 +284,6 @@ export class ReplicaPromotion implements Promotion {
       logger.info({ seconds: this.#seconds }, `the standby has its own leader; ${next}`);
       const checking = this.#checkAlarm(until);
       await this.#verifySkip();
-      if (this.#seconds > SLOW_PROMOTION_SECONDS) await this.#warnIfOvertaken();
       if (standby.ending?.kind === 'rehearsal') await this.#openRehearsal(isResumed);
       else this.#learnerOutcome = await this.#removeLearner(removalTimeoutMs, until);
       await this.#countMissed();
@@ -379,10 +379,11 @@ export class ReplicaPromotion implements Promotion {
     this.#extraWarnings.push(text);
   }
 
-  /** The skip is fixed when replication ends, but a source that is only cut off goes on. */
+  /** A source that is only cut off may have passed the skip. Clients must not switch unwarned. */
   async #warnIfOvertaken(): Promise<void> {
     const { standby, logger } = this.#options;
-    const skipped = this.#standbyRevision - this.#revision;
+    const { skippedRevisions: skipped = 0 } = standby;
+    if (performance.now() - this.#startedMs <= 1_000 * SLOW_PROMOTION_SECONDS) return;
     if (this.#drain.isSourceReachable || this.#skipPlan?.excess !== 0 || skipped <= 0) return;
     const issued = Math.ceil((await standby.lostRevisions()) / RATE_MARGIN);
     if (issued <= skipped) return;

@@ -143,14 +143,17 @@ export class LeaderSteps {
    * Cancels the watches that are open at the members, so that their clients list again (see
    * watch-reset.ts). Call it after `skipRevisions`. Client writes are queued until this is done.
    * Returns true if the members get a snapshot for it.
+   *
+   * @param minJump returns how many revisions that snapshot should skip, once it is saved
    */
-  async resetWatches(signal: AbortSignal): Promise<boolean> {
+  async resetWatches(signal: AbortSignal, minJump?: () => Promise<number>): Promise<boolean> {
     if (!this.#leader.skip.isResetDue) return this.#leader.beginsWithReset;
     this.#host.holdWrites();
     await this.#waitUntilCaughtUp(signal);
     if (this.#host.isTransferringLeadership()) return false;
     const hasSnapshot = await this.#options.watchReset.prepare(this.#leader.lastIndex, signal);
-    this.#host.handleReady(this.#leader.decideReset(hasSnapshot));
+    const jump = hasSnapshot ? await minJump?.() : 0;
+    this.#host.handleReady(this.#leader.decideReset(hasSnapshot, jump));
     const isResetDecided = (): boolean =>
       !this.#leader.skip.isResetDue || this.#host.isTransferringLeadership();
     await this.#host.stepped.until(isResetDecided, { signal });

@@ -1,4 +1,5 @@
 import type { PromotionRequest } from './types.ts';
+import { SLOW_PROMOTION_SECONDS } from './unseen-revisions.ts';
 
 /*
  * Decides how many revisions a replica's failover skips, and how: with one raft entry each, or with
@@ -11,6 +12,8 @@ export const MIN_SKIPPED_REVISIONS = 1_000;
 export const MAX_JUMP = 1_000_000_000;
 /** A lost source may have become this much busier than it ever was. */
 export const RATE_MARGIN = 2;
+/** A snapshot's revision is fixed before it is sent, and a higher one takes no longer. */
+const SNAPSHOT_ALLOWANCE_SECONDS = 3_600;
 /** Entries precede a snapshot too, because it may fail. */
 const ENTRIES_BEFORE_JUMP = 100_000;
 /** This many entries take a few seconds, and little of the quota. */
@@ -36,6 +39,12 @@ const UNKNOWN_LOSS = { min: 100_000, max: 7_200_000 };
 export type SkipOptions = Partial<
   Pick<PromotionRequest, 'keepWatches' | 'skipCompaction' | 'bumpMargin'>
 >;
+
+export interface Outage {
+  readonly seconds: number;
+  /** The source's peak rate before it, in entries per second. */
+  readonly rate: number;
+}
 
 interface StandbySize {
   readonly databaseBytes?: number | undefined;
@@ -69,6 +78,26 @@ export function planSkip(lost: number, options: SkipOptions, size: StandbySize):
   const written = needsSnapshot ? ENTRIES_BEFORE_JUMP : Math.min(wanted, limit);
   const jump = needsSnapshot ? Math.min(wanted - written, MAX_JUMP) : 0;
   return { written, jump, excess: Math.max(0, lost - written - jump) };
+}
+
+/** Returns what a snapshot that is sent now should skip, to be ahead when clients can switch. */
+export function jumpToCover({ rate, seconds }: Outage): number {
+  return Math.min(MAX_JUMP, estimateLostRevisions(rate, seconds + SNAPSHOT_ALLOWANCE_SECONDS));
+}
+
+/**
+ * Returns how many revisions entries have yet to skip. That is more than `owed` if the failover has
+ * been slow since it was planned, and entries can still cover the whole outage.
+ */
+export function extendEntries(
+  { skipped, owed }: { readonly skipped: number; readonly owed: number },
+  { rate, seconds }: Outage,
+  options: SkipOptions,
+  size: StandbySize,
+): number {
+  const { written, jump, excess } = planSkip(estimateLostRevisions(rate, seconds), options, size);
+  const isSlow = written - skipped - owed > RATE_MARGIN * rate * SLOW_PROMOTION_SECONDS;
+  return isSlow && jump + excess === 0 ? written - skipped : owed;
 }
 
 function entryLimit(

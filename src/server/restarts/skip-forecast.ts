@@ -1,4 +1,9 @@
-import { estimateLostRevisions, planSkip, secondsToSkip } from '../promotion/skip-plan.ts';
+import {
+  estimateLostRevisions,
+  type Outage,
+  planSkip,
+  secondsToSkip,
+} from '../promotion/skip-plan.ts';
 import type { PromotionRequest } from '../promotion/types.ts';
 import { unseenMargin, unseenRevisions } from '../promotion/unseen-revisions.ts';
 import type { SkipStatus } from '../status/fields/skip-status.ts';
@@ -8,12 +13,6 @@ import { ASSUMED_RATE, fitsBumpLimit } from './restarts.ts';
 import { KEYS_PER_WRITE } from './types.ts';
 
 /* Predicts what it costs a failover to pass the revisions that a lost source may have issued. Pure. */
-
-interface Outage {
-  readonly seconds: number;
-  /** The source's peak rate before it, in entries per second. */
-  readonly rate: number;
-}
 
 export function forecastReplicaSkip(
   { seconds, rate }: Outage,

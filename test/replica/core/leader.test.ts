@@ -317,6 +317,29 @@ test('a skip continues with its next round after a kill, and its jump raises the
   expect(next.leader.skip.hasMissedJump).toBe(false);
 });
 
+test.each([
+  [0, 7_000_000, 7_000_000],
+  [8_000_000, 7_000_000, 8_000_000],
+  [0, 90_000, undefined],
+])('a snapshot with a jump of %i that should skip %i records %s', (planned, wanted, jump) => {
+  const { standby, life: instance, directory } = settled();
+  const { leader } = instance;
+  instance.take(leader.endReplication(1_000, 'none', undefined, planned));
+  instance.write();
+  instance.take(
+    leader.addRevisionSkips([Uint8Array.of(INJECTED_MARK)], { owed: 0, jump: planned }),
+  );
+  standby.runRounds(instance, 5);
+  const { lastIndex } = leader;
+  instance.take(leader.decideReset(true, wanted));
+  instance.write();
+  expect(directory.record?.jump).toBe(jump);
+  expect(directory.record?.resetIndex).toBe(lastIndex + (jump ?? 100_000));
+  // Every member must get the same revision.
+  instance.take(leader.decideReset(true, 9_000_000));
+  expect(leader.skip.jump).toBe(jump ?? 0);
+});
+
 test('the next process knows that a failover has continued without its jump', () => {
   const { standby, life: instance, directory } = settled();
   const [entries, jump] = [[Uint8Array.of(INJECTED_MARK)], 7_000_000];

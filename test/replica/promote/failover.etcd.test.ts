@@ -255,6 +255,16 @@ test.each([
   },
 );
 
+test('the snapshot that cancels watches also covers the time that it may take', async () => {
+  await using pair = await startReplicating(1);
+  using watches = await watchAll(pair);
+  await loseBusySource(pair, 1);
+  expect(await failOver(pair)).not.toContain('restart all clients');
+  await watches.cancelled();
+  await expectServing(pair);
+  expect(await resumeWatch(pair, 3_600_000)).toBe('compacted');
+});
+
 test('the report names the idle watches that a skip cancels despite --skip-compaction', async () => {
   await using pair = await startReplicating(1);
   using watches = await watchAll(pair);

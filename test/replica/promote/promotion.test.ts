@@ -490,8 +490,12 @@ test.each([
   [2, false],
   [3, true],
 ])('a slow failover whose estimate has grown %i times warns: %s', async (factor, warns) => {
-  const standby = new CaughtUpStandby(0);
-  standby.lostRevisions = async () => factor * standby.lost.written;
+  const standby = Object.assign(new CaughtUpStandby(0), { skippedRevisions: 5_000 });
+  let couldSwitch: boolean | undefined;
+  standby.lostRevisions = async () => {
+    couldSwitch = promotion.status.complete !== undefined;
+    return factor * standby.skippedRevisions;
+  };
   const promotion = new ReplicaPromotion({
     request: { dryRun: false, acceptLoss: true } as PromotionRequest,
     standby,
@@ -500,4 +504,5 @@ test.each([
   });
   await promotion.run(new AbortController().signal);
   expect(promotion.status.warnings.some(({ text }) => text.includes('by the end of'))).toBe(warns);
+  expect(couldSwitch).toBe(false);
 });

@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import {
   estimateLostRevisions,
+  extendEntries,
+  jumpToCover,
   planSkip,
   planStandbyOnlySkip,
 } from '../../../src/server/promotion/skip-plan.ts';
@@ -35,4 +37,20 @@ test.each([
   [50, { bumpMargin: 5e6, keepWatches: true }, [5e6, 0]],
 ])('--standby-only at revision %i with %j', (revision, options, [written, jump]) => {
   expect(planStandbyOnlySkip(revision, options)).toEqual({ written, jump });
+});
+
+test('a snapshot covers another hour, up to the largest jump', () => {
+  expect(jumpToCover({ rate: 1_000, seconds: 149 })).toBe(7_500_000);
+  expect(jumpToCover({ rate: 1_000, seconds: 1e7 })).toBe(1e9);
+});
+
+test.each([
+  ['a quick failover', 20, 0, {}, 32_000],
+  ['a long backlog', 59, 0, {}, 120_000],
+  ['an earlier round', 89, 100_000, {}, 80_000],
+  ['expiring leases', 59, 0, { skipCompaction: true }, 130_000],
+  ['a source that is out of reach', 3_600, 0, {}, 32_000],
+])('entries allow for %s', (_, seconds, skipped, options, expected) => {
+  const outage = { rate: 1_000, seconds };
+  expect(extendEntries({ skipped, owed: 32_000 }, outage, options, SMALL)).toBe(expected);
 });
