@@ -22,9 +22,9 @@ const CONDITIONS = {
 
 /** @param {Status} status */
 export function renderOverview({ overview, restarts = [], tasks = [] }) {
-  if (overview === undefined) return;
   byId('tasks-panel').hidden = tasks.length === 0;
   setChildren('tasks', tasks.map(taskItem));
+  if (overview === undefined) return;
   byId('restarts-panel').hidden = restarts.length === 0;
   setChildren('restarts', restarts.map(restartItem));
   setChildren('conditions', overview.conditions.map(conditionItem));
