@@ -63,6 +63,8 @@ export class Browser {
     ];
     const child = spawn(program, [...flags, 'about:blank'], {
       stdio: ['ignore', 'ignore', 'ignore', 'pipe', 'pipe'],
+      // Chromium creates this folder, and the one in NO_LOCAL_SERVICES must stay missing.
+      env: { ...process.env, XDG_RUNTIME_DIR: profile },
     });
     const browser = new Browser(child, profile);
     const { targetId } = await browser.send('Target.createTarget', { url: 'about:blank' });

@@ -6,12 +6,7 @@ import { toLong } from '../../../src/etcd/client/int64.ts';
 import { raiseIndex } from '../../../src/mirror/promote/raise-index.ts';
 import { failoverWith } from '../../../src/server/promotion/options.ts';
 import type { PromotionFacts, PromotionRequest } from '../../../src/server/promotion/types.ts';
-
-const context = {
-  config: loadConfig({ dataDir: '/nonexistent' }, {}),
-  environment: {},
-  logger: createLogger({ level: 'silent', format: 'json' }),
-};
+import { Folder } from '../../storage/snapshot/file.ts';
 
 /** Fails over to a standby at index 100, whose requests fail after `capacity` entries. */
 async function failOver(
@@ -19,6 +14,12 @@ async function failOver(
   request: Partial<PromotionRequest>,
   { capacity = 1e9, pairs = 1 } = {},
 ) {
+  using folder = new Folder();
+  const context = {
+    config: loadConfig({ dataDir: folder.dir }, {}),
+    environment: {},
+    logger: createLogger({ level: 'silent', format: 'json' }),
+  };
   let added = 0;
   const addRaftEntry = async (): Promise<void> => {
     if (added === capacity) throw new Error('no leader');
