@@ -8,7 +8,7 @@ import {
 import type { PendingSkip } from '../core/promotion-state.ts';
 import type { ReplicaSession } from '../session/session.ts';
 
-/* Keeps a failover's skip up to date while it runs, since a source that is only cut off goes on. */
+/* Keeps a running failover's skip up to date, since a cut-off source may still accept writes. */
 
 /** Uses the stored figures where this session has measured none. */
 export async function readOutage({ config }: Context, { link }: ReplicaSession): Promise<Outage> {
