@@ -1,6 +1,7 @@
 // @module-tag ci
 
 import { expect, test } from 'vitest';
+import { required } from '../../src/base/util/required.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import type { EtcdCluster } from '../kit/cluster.ts';
@@ -128,11 +129,12 @@ longTest.for(MODES)('with %s, a restarted service continues the grace', async mo
   expect(await keysAt(standby)).toBe('');
 });
 
-async function failBackDuringGrace(pair: Pair): Promise<void> {
-  await loseSource(pair, 12);
+const FAIL_BACK = ['failback', '--yes'];
+
+async function returnDuringGrace(pair: Pair, before?: () => Promise<unknown>): Promise<void> {
+  await loseSource(pair, 12, before);
   await pair.command([...FAIL_OVER, ...graceOf(180), '--leases-in-background']);
   await Promise.all(pair.source.members.map(member => member.start()));
-  await pair.command(['failback', '--yes']);
 }
 
 async function expectRunningGrace({ source, standby, syncer }: Pair): Promise<void> {
@@ -143,20 +145,53 @@ async function expectRunningGrace({ source, standby, syncer }: Pair): Promise<vo
   expect((await syncer.status()).lease_grace?.leases).toBe(2);
 }
 
-longTest("a replica's grace outlasts a failback", async () => {
+longTest.for(MODES)(
+  'with %s, the grace outlasts a failback, and a restart after it',
+  async mode => {
+    await using pair = await startPair([mode, '--after-promote']);
+    await returnDuringGrace(pair);
+    await pair.command(FAIL_BACK);
+    await expectRunningGrace(pair);
+    await pair.syncer.kill();
+    pair.syncer.start();
+    await expectRunningGrace(pair);
+  },
+);
+
+longTest("a replica's grace outlasts restarts in a failback and after a switchover", async () => {
   await using pair = await startPair(['--mode=replica', '--after-promote']);
-  await failBackDuringGrace(pair);
-  await expectRunningGrace(pair);
+  const { source, syncer } = pair;
+  await returnDuringGrace(pair);
+  await using _failback = pair.start(FAIL_BACK);
+  await until(() => syncer.output.includes('"step":"adopting","msg":"failback"'), 'the failback');
+  source.members[0]?.signal('SIGSTOP');
+  await syncer.kill();
+  syncer.start();
+  await syncer.until(({ lease_grace }) => lease_grace?.leases === 2);
+  source.members[0]?.signal('SIGCONT');
+  await until(() => syncer.output.includes('failback complete'), 'the resumed failback');
+  await syncer.caughtUp();
+  await pair.command(['switchover', '--yes']);
+  await syncer.kill();
+  syncer.start();
+  await expectRunningGrace({ ...pair, source: pair.standby, standby: source });
 });
 
-longTest("a mirror's grace outlasts a failback, and a restart after it", async () => {
-  await using pair = await startPair(['--after-promote']);
-  await failBackDuringGrace(pair);
-  await expectRunningGrace(pair);
-  await pair.syncer.kill();
-  pair.syncer.start();
-  await expectRunningGrace(pair);
-});
+longTest(
+  "a replica's grace outlasts a failback and a takeover by a restarted instance",
+  async () => {
+    await using pair = await startPair(['--mode=replica', '--after-promote', '--ha'], 2);
+    const other = required(pair.instances[1], 'the second instance');
+    await returnDuringGrace(pair, async () => {
+      other.start();
+      await other.until(({ ha }) => ha?.standby?.warm === true);
+    });
+    await pair.command(FAIL_BACK);
+    await Promise.all(pair.instances.map(each => each.kill()));
+    other.start();
+    await expectRunningGrace({ ...pair, syncer: other });
+  },
+);
 
 longTest(
   'a standby without stored TTLs has its leases named, and gets them at the next start',

@@ -297,6 +297,7 @@ export class Controller implements OperationHost {
     const { promotions } = this.#context;
     switch (command.kind) {
       case 'start':
+        this.grace.resumeAfterFailback(this.store);
         return this.#start(command.slot, command.purpose, start);
       case 'stop':
         return await Promise.all(command.slots.map(slot => this.#stop(slot)));
@@ -327,7 +328,8 @@ export class Controller implements OperationHost {
       case 'halt-switchover':
         return await this.operations.haltSwitchover('the standby is being promoted');
       case 'resume-failback':
-        return this.operations.runFailback();
+        this.operations.runFailback();
+        return await this.grace.resume(this.store.current, this.#context.signal);
       case 'run-undo':
         // A replica would forward the keepalives to its source.
         this.grace.stop();
@@ -409,7 +411,7 @@ export class Controller implements OperationHost {
     }
     if (signal.aborted || direction.purpose === 'idle' || direction.role !== 'promoted') return;
     direction.promoter.refuseWaiting(alreadyPromoted);
-    await this.grace.resume(direction.context);
+    await this.grace.resume(direction.context, signal);
     logger.warn(
       'the standby has already been promoted, so there is nothing to replicate; idling until stopped',
     );

@@ -1,12 +1,8 @@
-import { errorText } from '../../base/errors/errors.ts';
 import { type GraceOptions, remainingGrace } from '../../clusters/inherited-leases/grace.ts';
 import type { Context } from '../../config/context.ts';
 import { type PromotedCluster, PromotedLeases } from '../promote/promoted-leases.ts';
-import {
-  readPromotionFacts,
-  type StoredGrace,
-  storePromotionFacts,
-} from '../records/promotion-facts.ts';
+import type { DirectionStore } from '../records/direction-store.ts';
+import { readGrace, type StoredGrace, storePromotionFacts } from '../records/promotion-facts.ts';
 
 /**
  * Owns the service's --lease-grace. The grace outlasts the promotion's session, and even its
@@ -14,6 +10,8 @@ import {
  */
 export class GraceKeeper {
   #leases: PromotedLeases | undefined;
+  /** When the promotion that `#leases` follows began its grace, as Unix time. */
+  #startedMs = 0;
 
   get remaining(): PromotedLeases['remaining'] {
     return this.#leases?.remaining;
@@ -25,40 +23,50 @@ export class GraceKeeper {
     cluster: PromotedCluster,
     requested: GraceOptions,
   ): Promise<PromotedLeases> {
-    const options = requested.leaseGrace > 0 ? requested : ((await read(context)) ?? requested);
+    const options =
+      requested.leaseGrace > 0 ? requested : ((await readGrace(context)) ?? requested);
     const { leaseGrace, leaseGracePrefixes } = options;
+    const atMs = Date.now();
     if (leaseGrace > 0) {
-      const started = { atMs: Date.now(), clusterId: cluster.clusterId.toString(16) };
+      const started = { atMs, clusterId: cluster.clusterId.toString(16) };
       const grace = { leaseGrace, leaseGracePrefixes, started };
       await storePromotionFacts(context, stored => ({ ...stored, grace }));
     }
-    this.stop();
-    this.#leases = new PromotedLeases(context, cluster, options);
-    return this.#leases;
+    return this.#replace(new PromotedLeases(context, cluster, options), atMs);
   }
 
-  /** Continues a grace that an earlier process or another instance began. */
-  async resume(context: Context & { readonly signal: AbortSignal }): Promise<void> {
-    const grace = await read(context);
-    if (grace?.started === undefined || this.#leases !== undefined || context.signal.aborted)
-      return;
-    const { atMs, clusterId } = grace.started;
-    const rest = remainingGrace(grace, atMs);
-    if (rest.leaseGrace === 0) return;
-    this.#leases = new PromotedLeases(context, { clusterId: BigInt(`0x${clusterId}`) }, rest);
+  /** Continues a grace that an earlier process or another instance began in this direction. */
+  async resume(context: Context, signal: AbortSignal): Promise<void> {
+    const grace = await readGrace(context);
+    if (grace?.started === undefined || signal.aborted) return;
+    this.#continue(context, { clusterId: BigInt(`0x${grace.started.clusterId}`) }, grace);
+  }
+
+  /** Continues the grace of an earlier direction. Its leases are now those of the source. */
+  resumeAfterFailback(store: DirectionStore): void {
+    const { grace, last } = store.record;
+    if (grace === undefined || last === undefined) return;
+    this.#continue(store.current, { clusterId: last.standby.clusterId, isSource: true }, grace);
   }
 
   stop(): void {
     this.#leases?.[Symbol.dispose]();
     this.#leases = undefined;
+    this.#startedMs = 0;
   }
-}
 
-async function read({ config, logger }: Context): Promise<StoredGrace | undefined> {
-  try {
-    return (await readPromotionFacts(config.dataDir)).grace;
-  } catch (error) {
-    logger.warn({ reason: errorText(error) }, "could not read the promotion's --lease-grace");
-    return undefined;
+  /** Does nothing if this grace is over, or if it or a later one is being kept already. */
+  #continue(context: Context, cluster: PromotedCluster, grace: StoredGrace): void {
+    const atMs = grace.started?.atMs ?? 0;
+    const rest = remainingGrace(grace, atMs);
+    if (rest.leaseGrace > 0 && atMs > this.#startedMs)
+      this.#replace(new PromotedLeases(context, cluster, rest), atMs);
+  }
+
+  #replace(leases: PromotedLeases, startedMs: number): PromotedLeases {
+    this.stop();
+    this.#leases = leases;
+    this.#startedMs = startedMs;
+    return leases;
   }
 }

@@ -13,6 +13,7 @@ import type { ReportedOperation } from '../operation/attempt.ts';
 import type { OperationHost } from '../operation/host.ts';
 import { awaitSeeded } from '../peer/catching-up.ts';
 import { openPeerClient, type PeerClient, sourcePeerSettings } from '../peer/peer-client.ts';
+import { readGrace } from '../records/promotion-facts.ts';
 import type {
   PendingFailback,
   SwitchoverPlan,
@@ -92,7 +93,11 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     if (store.record.failback?.step !== step) {
       await store.write(
         step === 'seeding'
-          ? { ...store.reversedBy(this.plan), failback: { ...failback, saved: this.#saved } }
+          ? {
+              ...store.reversedBy(this.plan),
+              failback: { ...failback, saved: this.#saved },
+              grace: await readGrace(store.current),
+            }
           : { ...store.record, failback },
       );
     }

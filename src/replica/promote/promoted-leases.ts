@@ -2,6 +2,7 @@ import { errorText } from '../../base/errors/errors.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
+import { sourceCluster } from '../../clusters/cluster.ts';
 import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import { LeaseWatch } from '../../clusters/inherited-leases/lease-watch.ts';
 import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
@@ -9,7 +10,7 @@ import type { Context } from '../../config/context.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
 import type { PromotionStatus } from '../../server/promotion/types.ts';
-import { openVerifiedStandby } from '../membership/standby-client.ts';
+import { type DestinationAccess, openVerifiedStandby } from '../membership/standby-client.ts';
 
 const POLL_MS = 50;
 const RETRY_MS = 250;
@@ -20,6 +21,8 @@ export interface PromotedCluster {
   readonly clusterId: bigint;
   /** The real members, if a virtual one may still be leading. */
   readonly real?: readonly { readonly id: bigint }[];
+  /** True once a failback has made it the context's source. */
+  readonly isSource?: boolean;
 }
 
 /**
@@ -66,7 +69,8 @@ export class PromotedLeases implements Disposable {
     this.#stopped.abort();
   }
 
-  async #run({ clusterId, real }: PromotedCluster): Promise<void> {
+  async #run(cluster: PromotedCluster): Promise<void> {
+    const { real } = cluster;
     const { logger } = this.#context;
     const { signal } = this.#stopped;
     let failingSinceMs = performance.now();
@@ -83,7 +87,7 @@ export class PromotedLeases implements Disposable {
           if (hasFailedFor(MIN_CONNECT_SECONDS)) this.#problem = message;
         },
       });
-    using access = await persist(() => openVerifiedStandby(this.#context, clusterId));
+    using access = await persist(() => this.#connect(cluster));
     const { client } = access;
     // A virtual leader would answer for the source's leases.
     while (real !== undefined) {
@@ -97,6 +101,12 @@ export class PromotedLeases implements Disposable {
     if (ids.length === 0) return;
     this.#watch = new LeaseWatch(client, logger, signal);
     await orAborted(this.#watch.run(ids, this.#options), signal);
+  }
+
+  async #connect({ clusterId, isSource }: PromotedCluster): Promise<DestinationAccess> {
+    if (!isSource) return await openVerifiedStandby(this.#context, clusterId);
+    const client = await sourceCluster(this.#context).connect({ clusterId });
+    return { client, [Symbol.dispose]: () => client.close() };
   }
 
   #onFailure(error: unknown): void {

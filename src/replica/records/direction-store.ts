@@ -46,7 +46,7 @@ export class DirectionStore {
   }
 
   reversedBy(plan: SwitchoverPlan): SwitchoverRecord {
-    return { count: this.#record.count + 1, last: plan };
+    return { count: this.#record.count + 1, last: plan, grace: this.#record.grace };
   }
 
   async load(): Promise<void> {

@@ -34,6 +34,12 @@ export interface PromotionFacts {
   readonly grace?: StoredGrace | undefined;
 }
 
+export const STORED_GRACE = z.object({
+  leaseGrace: NATURAL,
+  leaseGracePrefixes: z.array(z.string()).optional(),
+  started: z.object({ atMs: NATURAL, clusterId: z.string().regex(/^[0-9a-f]{1,16}$/) }).optional(),
+});
+
 const FORMAT = 1;
 const FACTS = z.object({
   format: z.literal(FORMAT),
@@ -44,20 +50,22 @@ const FACTS = z.object({
   mayMislead: z.boolean().optional(),
   sourceTerm: NATURAL.optional(),
   commonRevision: NATURAL.optional(),
-  grace: z
-    .object({
-      leaseGrace: NATURAL,
-      leaseGracePrefixes: z.array(z.string()).optional(),
-      started: z
-        .object({ atMs: NATURAL, clusterId: z.string().regex(/^[0-9a-f]{1,16}$/) })
-        .optional(),
-    })
-    .optional(),
+  grace: STORED_GRACE.optional(),
 });
 
 /** Throws DATA_DIR if the file exists and cannot be read. */
 export async function readPromotionFacts(dataDir: DataDir): Promise<PromotionFacts> {
   return (await fileOf(dataDir).read()) ?? {};
+}
+
+/** Never rejects, because no operation may fail for the sake of a grace. */
+export async function readGrace({ config, logger }: Context): Promise<StoredGrace | undefined> {
+  try {
+    return (await readPromotionFacts(config.dataDir)).grace;
+  } catch (error) {
+    logger.warn({ reason: errorText(error) }, "could not read the promotion's --lease-grace");
+    return undefined;
+  }
 }
 
 /**

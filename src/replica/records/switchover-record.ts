@@ -9,6 +9,7 @@ import { formatId } from '../../transport/peer-http.ts';
 import { initialCluster } from '../cluster/standby-cluster.ts';
 import { FAILBACK_STEPS, type FailbackStep } from '../core/steps.ts';
 import type { Cut, SwitchoverProgress } from '../core/switchover.ts';
+import { STORED_GRACE, type StoredGrace } from './promotion-facts.ts';
 import { MEMBER, SAVED_CHANGES, UNDO_RECORD, type UndoRecord } from './undo-record.ts';
 
 /**
@@ -48,6 +49,8 @@ export interface SwitchoverRecord {
   readonly failback?: PendingFailback | undefined;
   /** Present from this direction's first rehearsal or undo. */
   readonly undo?: UndoRecord | undefined;
+  /** The --lease-grace of the promotion before the last failback, which deletes its files. */
+  readonly grace?: StoredGrace | undefined;
 }
 
 /** An unfinished failback (../failback/steps.ts). From `seeding` on, `count` includes it. */
@@ -102,6 +105,7 @@ const RECORD = z.object({
   rolledBack: HEX_ID.optional(),
   failback: FAILBACK.optional(),
   undo: UNDO_RECORD.optional(),
+  grace: STORED_GRACE.optional(),
 });
 
 /** Parses the contents of the file, which instances also send to each other. */

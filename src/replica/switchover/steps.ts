@@ -326,8 +326,8 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     const host = this.#host;
     if (outcome === 'rolled-back') {
       await this.close();
-      const { count, last, undo } = host.store.record;
-      await this.#recordOutcome({ count, last, undo, rolledBack: idOf(this.plan) });
+      const { count, last, undo, grace } = host.store.record;
+      await this.#recordOutcome({ count, last, undo, grace, rolledBack: idOf(this.plan) });
       return;
     }
     await host.dispatch({ kind: 'standby-promoted' });
