@@ -11,7 +11,7 @@ import { toId, toNumber } from '../etcd/client/int64.ts';
 import { Writer } from '../etcd/wire/cursor.ts';
 import { writePutOp, writeVersionCompare } from '../etcd/wire/txn-encode.ts';
 import { isCheckpointName, readOwnKeys } from './own-keys.ts';
-import type { Checkpoint, Opening, OpeningProgress } from './types.ts';
+import type { Checkpoint, Opening, OpeningProgress, RecordedOutage } from './types.ts';
 
 /*
  * Encodes, reads and replaces the checkpoint: the destination key that records how far replication
@@ -143,6 +143,11 @@ function encodeOpening(opening: OpeningProgress): object {
       dest_prefix: opening.keys.destPrefix,
     },
     bump_to: opening.bumpTo,
+    outage: opening.outage && {
+      caught_up_ms: opening.outage.caughtUpMs,
+      source_rate: opening.outage.sourceRate,
+      bump_limit: opening.outage.bumpLimit,
+    },
     keeps_history: opening.keepsHistory,
     lease_grace: opening.leaseGrace,
     lease_grace_prefixes: opening.leaseGracePrefixes?.length
@@ -192,6 +197,16 @@ const SELECTION = z
     }),
   );
 
+const OUTAGE = z
+  .object({ caught_up_ms: NATURAL, source_rate: z.number().positive(), bump_limit: NATURAL })
+  .transform(
+    (fields): RecordedOutage => ({
+      caughtUpMs: fields.caught_up_ms,
+      sourceRate: fields.source_rate,
+      bumpLimit: fields.bump_limit,
+    }),
+  );
+
 const OPENING = z
   .object({
     at_ms: NATURAL,
@@ -202,6 +217,7 @@ const OPENING = z
     witness: lenient(HEX_ID),
     keys: lenient(SELECTION),
     bump_to: NATURAL.optional(),
+    outage: lenient(OUTAGE),
     keeps_history: z.boolean().optional(),
     lease_grace: NATURAL,
     lease_grace_prefixes: z.array(z.string()).optional(),
@@ -218,6 +234,7 @@ const OPENING = z
       witness: fields.witness,
       keys: fields.keys,
       bumpTo: fields.bump_to,
+      outage: fields.outage,
       keepsHistory: fields.keeps_history,
       leaseGrace: fields.lease_grace,
       leaseGracePrefixes: fields.lease_grace_prefixes,

@@ -140,6 +140,8 @@ export interface OpeningProgress {
   readonly keys?: KeySelection | undefined;
   /** If set, the destination's revision is raised above this before it is opened to clients. */
   readonly bumpTo: number | undefined;
+  /** Present after a failover from a source that was in use, and may still be. */
+  readonly outage?: RecordedOutage | undefined;
   /** True with --skip-compaction. */
   readonly keepsHistory?: boolean | undefined;
   /** Seconds added to each lease's TTL, to give its owner time to switch to the destination. */
@@ -153,6 +155,16 @@ export interface OpeningProgress {
   readonly leaseLimit?: number | undefined;
   /** True once the leases that no client renewed in time have been revoked. */
   readonly areLeasesSettled: boolean;
+}
+
+/** What a process that resumes a failover needs to bring `bumpTo` up to date. */
+export interface RecordedOutage {
+  /** When replication was last caught up, as Unix time in milliseconds. */
+  readonly caughtUpMs: number;
+  /** The source's peak rate until then, in entries per second. */
+  readonly sourceRate: number;
+  /** The request's --bump-limit, in seconds. */
+  readonly bumpLimit: number;
 }
 
 /**

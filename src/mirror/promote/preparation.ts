@@ -1,8 +1,9 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
-import type { Checkpoint } from '../../checkpoint/types.ts';
+import type { Checkpoint, RecordedOutage } from '../../checkpoint/types.ts';
 import type { Context } from '../../config/context.ts';
 import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
+import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { hasRevisions } from '../guards/revisions.ts';
 import type { RetireResult } from '../source/stream.ts';
 import { isNearQuota } from './kept-history.ts';
@@ -12,7 +13,7 @@ import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { raiseIndex } from './raise-index.ts';
 import type { PromotionReadiness } from './readiness.ts';
-import { chooseWork, extendTarget } from './revisions.ts';
+import { chooseWork, extendTarget, revisionTarget, shouldRaiseRevision } from './revisions.ts';
 import type { StepTracker } from './step-tracker.ts';
 
 /** The duration of fewer writes shows the latency of the destination, not its speed. */
@@ -31,6 +32,8 @@ export class Preparation {
   readonly #options: PreparationOptions;
   readonly #readiness: PromotionReadiness;
   readonly #steps: StepTracker;
+  /** For a resumed failover, the request with the recorded --bump-limit. */
+  #resumed: PromotionRequest | undefined;
 
   constructor(context: Context, options: PreparationOptions) {
     this.#context = context;
@@ -48,14 +51,17 @@ export class Preparation {
     // Skip the estimate if the revision will not be raised anyway, because clients are waiting.
     const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#context.config.source);
     // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
-    if (request.bumpMargin !== undefined || mayRaise) {
-      const chosen = await chooseWork(this.#readiness.facts, request, target =>
-        revisions.estimateFor(request, target, this.#context.logger),
-      );
-      this.#readiness.record(chosen);
-    }
+    if (request.bumpMargin !== undefined || mayRaise) await this.#chooseWork(revisions, request);
     if (!request.dryRun || leasesRaised === 0) return;
     this.#readiness.record({ rates: await revisions.measure(leasesRaised) });
+  }
+
+  /** Makes `run` allow for the revisions that a cut-off source has issued since an earlier process failed. */
+  resume(outage: RecordedOutage | undefined): void {
+    if (outage === undefined) return;
+    const { caughtUpMs, sourceRate, bumpLimit } = outage;
+    this.#readiness.record({ sourceRate, msSinceCaughtUp: Math.max(0, Date.now() - caughtUpMs) });
+    this.#resumed = { ...this.#options.request, bumpLimit, bumpMargin: undefined };
   }
 
   /** @param opening the promotion record, which takes precedence over the request */
@@ -118,15 +124,34 @@ export class Preparation {
     this.#readiness.record({ tokens });
   }
 
+  async #chooseWork(revisions: PromotionRevisions, request: PromotionRequest): Promise<void> {
+    const chosen = await chooseWork(this.#readiness.facts, request, target =>
+      revisions.estimateFor(request, target, this.#context.logger),
+    );
+    this.#readiness.record(chosen);
+  }
+
+  /** Returns the recorded target, or the higher one that a resumed failover needs and can reach. */
+  async #firstTarget(revisions: PromotionRevisions, bumpTo: number): Promise<number> {
+    const request = this.#resumed;
+    if (request === undefined) return bumpTo;
+    await this.#chooseWork(revisions, request);
+    const { facts } = this.#readiness;
+    return shouldRaiseRevision(facts, request)
+      ? Math.max(bumpTo, revisionTarget(facts, request))
+      : bumpTo;
+  }
+
   /** Raises the revision above `bumpTo`, and further as `extendTarget` asks. Returns the last target. */
   async #outrunSource(
     revisions: PromotionRevisions,
     bumpTo: number,
     startedMs: number,
   ): Promise<number> {
+    let target = await this.#firstTarget(revisions, bumpTo);
+    const request = this.#resumed ?? this.#options.request;
     const { facts } = this.#readiness;
     const raisingMs = performance.now();
-    let target = bumpTo;
     for (;;) {
       await revisions.raise(target);
       const nowMs = performance.now();
@@ -134,7 +159,7 @@ export class Preparation {
       const measured = written < MIN_TIMED_WRITES ? facts.work?.rates?.revisions : undefined;
       const speed = measured ?? (1_000 * written) / (nowMs - raisingMs);
       const seconds = (nowMs - startedMs) / 1_000;
-      const extended = extendTarget(facts, this.#options.request, { target, seconds, speed });
+      const extended = extendTarget(facts, request, { target, seconds, speed });
       if (extended === undefined) return target;
       const text = 'skipping the revisions that the source may issue during the promotion';
       this.#context.logger.info({ count: extended - target }, text);

@@ -1,7 +1,12 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, readCheckpoint, replaceCheckpoints } from '../../checkpoint/checkpoint.ts';
-import type { OpenedCheckpoint, Opening, OpeningProgress } from '../../checkpoint/types.ts';
+import type {
+  OpenedCheckpoint,
+  Opening,
+  OpeningProgress,
+  RecordedOutage,
+} from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { PromotionFacts, PromotionRequest } from '../../server/promotion/types.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from './revisions.ts';
@@ -15,6 +20,7 @@ export function newRecord(facts: PromotionFacts, request: PromotionRequest): Ope
     isComplete: false,
     highestRevision: highestRevision(facts),
     bumpTo: shouldRaiseRevision(facts, request) ? revisionTarget(facts, request) : undefined,
+    outage: outageOf(facts, request),
     keepsHistory: request.skipCompaction || undefined,
     openMs: undefined,
     leaseGrace: request.leaseGrace,
@@ -22,6 +28,15 @@ export function newRecord(facts: PromotionFacts, request: PromotionRequest): Ope
     leaseLimit: Math.ceil(request.leaseLimit),
     areLeasesSettled: false,
   };
+}
+
+function outageOf(
+  { isSourceAnswering, sourceRate = 0, msSinceCaughtUp = 0 }: PromotionFacts,
+  { bumpLimit }: PromotionRequest,
+): RecordedOutage | undefined {
+  if (isSourceAnswering || sourceRate === 0) return undefined;
+  const caughtUpMs = Math.floor(Date.now() - msSinceCaughtUp);
+  return { caughtUpMs, sourceRate, bumpLimit: Math.ceil(bumpLimit) };
 }
 
 /**

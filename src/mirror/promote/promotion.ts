@@ -287,6 +287,7 @@ export class MirrorPromotion {
     if (found.opening?.bumpTo !== undefined) {
       await this.#readiness.readPermissions(replication.destination.client, signal);
     }
+    this.#preparation.resume(found.opening?.outage);
     await this.#openToClients(replication, signal);
   }
 

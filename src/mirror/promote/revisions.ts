@@ -7,7 +7,7 @@ import type {
   RevisionWork,
 } from '../../server/promotion/types.ts';
 import {
-  SLOW_PROMOTION_SECONDS,
+  MIN_UNSEEN_REVISIONS,
   unseenMargin,
   unseenRevisions,
 } from '../../server/promotion/unseen-revisions.ts';
@@ -241,9 +241,12 @@ function remedy(
  */
 function partitionWarnings(facts: PromotionFacts, reached: number): PromotionIssue[] {
   const { preparationMs = 0 } = facts;
-  const isSlow = preparationMs > 1_000 * SLOW_PROMOTION_SECONDS;
+  const isSlow = preparationMs > 1_000 * QUICK_SECONDS;
   const estimate = sourceRevisionAfter(facts, isSlow ? preparationMs / 1_000 : 0);
-  if ((facts.coversOutage && !isSlow) || reached === 0 || reached > estimate) return [];
+  const wasShort = !facts.coversOutage && reached <= sourceRevisionAfter(facts, 0);
+  // The promotion's own duration may use up the fixed margin.
+  const isOvertaken = isSlow && reached <= estimate - MIN_UNSEEN_REVISIONS;
+  if (reached === 0 || !(wasShort || isOvertaken)) return [];
   const text = `if the source kept serving clients, it may have reached about revision ${formatCount(estimate)}, and the destination ${facts.endedAt === undefined ? 'will be' : 'is'} at ${formatCount(reached)}: in that case, ${RESTART_ADVICE}`;
   return [{ code: 'DEST_REVISION_LOW', text }];
 }

@@ -17,7 +17,6 @@ import type {
   PromotionRequest,
   PromotionStatus,
 } from '../../server/promotion/types.ts';
-import { SLOW_PROMOTION_SECONDS } from '../../server/promotion/unseen-revisions.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
 import { describeProblem } from '../core/readiness.ts';
 import type { ReplicaPromotionStep } from '../core/steps.ts';
@@ -383,8 +382,8 @@ export class ReplicaPromotion implements Promotion {
   async #warnIfOvertaken(): Promise<void> {
     const { standby, logger } = this.#options;
     const { skippedRevisions: skipped = 0 } = standby;
-    if (performance.now() - this.#startedMs <= 1_000 * SLOW_PROMOTION_SECONDS) return;
-    if (this.#drain.isSourceReachable || this.#skipPlan?.excess !== 0 || skipped <= 0) return;
+    if (this.#drain.isSourceReachable || this.request.rehearsal) return;
+    if (this.#skipPlan?.excess || skipped <= 0) return;
     const issued = Math.ceil((await standby.lostRevisions()) / RATE_MARGIN);
     if (issued <= skipped) return;
     const text = `${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(issued)} by the end of the promotion: unless it was down or fenced, restart all clients that cache revisions`;

@@ -1,5 +1,4 @@
 import type { PromotionRequest } from './types.ts';
-import { SLOW_PROMOTION_SECONDS } from './unseen-revisions.ts';
 
 /*
  * Decides how many revisions a replica's failover skips, and how: with one raft entry each, or with
@@ -14,6 +13,8 @@ export const MAX_JUMP = 1_000_000_000;
 export const RATE_MARGIN = 2;
 /** A snapshot's revision is fixed before it is sent, and a higher one takes no longer. */
 const SNAPSHOT_ALLOWANCE_SECONDS = 3_600;
+/** Entries are added to a running skip once its estimate is this old. */
+const SLOW_PROMOTION_SECONDS = 10;
 /** Entries precede a snapshot too, because it may fail. */
 const ENTRIES_BEFORE_JUMP = 100_000;
 /** This many entries take a few seconds, and little of the quota. */

@@ -7,10 +7,8 @@ import type { PromotionFacts } from './types.ts';
  * unreachable. The margin is small, because a leader sends entries as it appends them, and clients
  * wait for every skipped revision. A promotion exceeds the maximum only if that fits --bump-limit.
  */
-const MIN_UNSEEN_REVISIONS = 1_000;
+export const MIN_UNSEEN_REVISIONS = 1_000;
 const MAX_UNSEEN_REVISIONS = 20_000;
-/** A quicker promotion adds little to the time that clients need to switch. */
-export const SLOW_PROMOTION_SECONDS = 10;
 
 type Outage = Pick<PromotionFacts, 'isSourceAnswering'> &
   Partial<Pick<PromotionFacts, 'msSinceCaughtUp' | 'sourceRate'>>;

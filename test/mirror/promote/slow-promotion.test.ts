@@ -19,6 +19,8 @@ const RAISED: Partial<PromotionFacts> = {
 
 test.each<[Partial<PromotionFacts>, RegExp]>([
   [{ preparationMs: 2_000 }, /^$/],
+  [{ preparationMs: 6_000 }, /about revision 26,000/],
+  [{ preparationMs: 6_000, sourceRate: 10, destinationRevision: 18_101 }, /^$/],
   [{ preparationMs: 48_000 }, /about revision 47,000/],
   [{ preparationMs: 48_000, coversOutage: true }, /about revision 47,000/],
   [{ preparationMs: 48_000, sourceRate: 0 }, /^$/],

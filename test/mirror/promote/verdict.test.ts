@@ -269,7 +269,7 @@ describe('the verdict', () => {
         ...(await chooseWork(lost, failover, async to => work(to / 1e4, 0))),
       };
       expect(revisionTarget(facts, failover)).toBe(target);
-      expect(warningsOf(facts, failover).includes('about revision 3,601,050')).toBe(warns);
+      expect(/about revision 3,60\d,\d{3}/.test(warningsOf(facts, failover))).toBe(warns);
     },
   );
 

@@ -489,7 +489,7 @@ test('the report names a member that does not serve', async () => {
 test.each([
   [2, false],
   [3, true],
-])('a slow failover whose estimate has grown %i times warns: %s', async (factor, warns) => {
+])('a failover whose estimate has grown %i times warns: %s', async (factor, warns) => {
   const standby = Object.assign(new CaughtUpStandby(0), { skippedRevisions: 5_000 });
   let couldSwitch: boolean | undefined;
   standby.lostRevisions = async () => {
@@ -499,7 +499,6 @@ test.each([
   const promotion = new ReplicaPromotion({
     request: { dryRun: false, acceptLoss: true } as PromotionRequest,
     standby,
-    startedMs: performance.now() - 150_000,
     logger: pino({ enabled: false }),
   });
   await promotion.run(new AbortController().signal);
