@@ -6,8 +6,10 @@ import { lookup } from '../net/lookup.ts';
 import type { TlsSource } from '../tls/tls.ts';
 
 const TIMEOUT_MS = 5_000;
-const NO_RESPONSE = 'no response within';
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
+
+/** Unlike a `Timeout`, it does not count as an abort, so a stalled TLS handshake is diagnosed. */
+class NoResponse extends Error {}
 
 export interface CallOptions {
   readonly method?: 'GET' | 'POST';
@@ -59,9 +61,9 @@ export async function openStream(url: string, options: CallOptions): Promise<Inc
   throw await readError(url, options.path, response);
 }
 
-/** True if the server may only be busy. This reads the text, which a forwarded error keeps too. */
+/** True if the server may only be busy. An instance that forwards a request passes this on. */
 export function hasTimedOut(error: unknown): boolean {
-  return errorText(error).includes(NO_RESPONSE);
+  return error instanceof SyncerError && error.details.timed_out === true;
 }
 
 function send(url: string, options: CallOptions): Promise<IncomingMessage> {
@@ -87,7 +89,7 @@ function send(url: string, options: CallOptions): Promise<IncomingMessage> {
           })
         : plainRequest(target, { ...common, socketPath });
     request.setTimeout(timeoutMs, () =>
-      request.destroy(new Error(`${NO_RESPONSE} ${timeoutMs / 1_000} s`)),
+      request.destroy(new NoResponse(`no response within ${timeoutMs / 1_000} s`)),
     );
     request.on('response', resolve);
     request.on('error', reject);
@@ -102,8 +104,16 @@ async function readError(
 ): Promise<SyncerError> {
   const status = `${response.statusCode} ${response.statusMessage}`;
   try {
-    const { code, message } = JSON.parse(await readText(response)) as Record<string, unknown>;
-    if (isErrorCode(code)) return new SyncerError(code, `${url}${path}: ${String(message)}`);
+    const { code, message, timed_out } = JSON.parse(await readText(response)) as Record<
+      string,
+      unknown
+    >;
+    if (isErrorCode(code))
+      return new SyncerError(
+        code,
+        `${url}${path}: ${String(message)}`,
+        detailsOf(timed_out === true),
+      );
   } catch {
     // The body is not an etcd-syncer error, so report the HTTP status.
   }
@@ -126,5 +136,10 @@ async function readText(response: IncomingMessage): Promise<string> {
 
 function unreachable(url: string, path: string, error: unknown): SyncerError {
   const text = error instanceof AggregateError ? errorText(error.errors[0]) : errorText(error);
-  return new SyncerError('STATUS_UNREACHABLE', `${url}${path}: ${text}`, {}, { cause: error });
+  const details = detailsOf(error instanceof NoResponse);
+  return new SyncerError('STATUS_UNREACHABLE', `${url}${path}: ${text}`, details, { cause: error });
+}
+
+function detailsOf(isTimeout: boolean): SyncerError['details'] {
+  return isTimeout ? { timed_out: true } : {};
 }

@@ -1,6 +1,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { ErrorCode } from '../errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../errors/errors.ts';
+import { hasTimedOut } from './client.ts';
 
 /** Size limit of a request's body, unless the route sets another. */
 const MAX_BODY_BYTES = 64 * 1024;
@@ -53,7 +54,7 @@ export function replyError(response: ServerResponse, thrown: unknown): void {
   const { code, message } = error;
   const status = error instanceof RequestError ? error.status : (STATUS_BY_CODE[code] ?? 409);
   if (!response.req.complete) response.setHeader('Connection', 'close');
-  replyJson(response, { code, message }, status);
+  replyJson(response, { code, message, ...(hasTimedOut(error) && { timed_out: true }) }, status);
 }
 
 /**
