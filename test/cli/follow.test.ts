@@ -16,6 +16,7 @@ const POLLING: Polling = {
   outageText: reason => `${reason}: start it`,
 };
 
+const { signal } = new AbortController();
 let printed: string[];
 const output = { write: (text: string) => printed.push(text) };
 
@@ -89,21 +90,29 @@ describe('followFailback', () => {
 
   test('prints each step once, and returns the outcome', async () => {
     const running = responding(at({}), at({ step: 'saving' }), at({ step: 'completed' }));
-    const end = await outcomeOf(followFailback(running, first, output));
+    const end = await outcomeOf(followFailback(running, first, signal, output));
     expect(end).toEqual({ ...first, step: 'completed' });
     expect(printed).toEqual(['fencing the old source\n', "saving the old source's data\n"]);
   });
 
   test('outlasts a poll that times out', async () => {
-    const busy = new SyncerError('STATUS_UNREACHABLE', '/status: no response within 5 s');
+    const busy = new SyncerError('STATUS_UNREACHABLE', '/status: no response within 5 s', {
+      timed_out: true,
+    });
     const running = responding(busy, at({ step: 'completed' }));
-    const end = await outcomeOf(followFailback(running, first, output));
+    const end = await outcomeOf(followFailback(running, first, signal, output));
     expect(end).toMatchObject({ step: 'completed' });
+  });
+
+  test('ends with the reason of an interrupt', async () => {
+    const reason = new SyncerError('INTERRUPTED', 'the failback continues');
+    const following = followFailback(responding(), first, AbortSignal.abort(reason), output);
+    await expect(following).rejects.toBe(reason);
   });
 
   test('does not poll a failback that has its outcome', async () => {
     const end: FailbackStatus = { ...first, step: 'rolled-back' };
-    expect(await followFailback(responding(), end, output)).toBe(end);
+    expect(await followFailback(responding(), end, signal, output)).toBe(end);
   });
 
   test.each([
@@ -111,7 +120,7 @@ describe('followFailback', () => {
     ['reports no failback', FOLLOWING, 'INTERRUPTED'],
     ['reports another failback', at({ step: 'completed', started_at: 'later' }), 'INTERRUPTED'],
   ])('fails if the process %s', async (_, response, code) => {
-    const error = await outcomeOf(followFailback(responding(response), first, output));
+    const error = await outcomeOf(followFailback(responding(response), first, signal, output));
     expect(error).toMatchObject({ code });
   });
 });

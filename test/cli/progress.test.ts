@@ -55,6 +55,14 @@ test('a line that is due between two counted tasks waits for the figures of the 
   expect(output.after(10)).toContain('checking: 17.0 s so far');
 });
 
+test('short tasks do not hide the long step that they belong to', () => {
+  using output = open(false);
+  using _ = startTask('checking');
+  using service = new ServiceTasks();
+  service.update({ tasks: [{ step: 'hashing', detail: '', seconds: 2 }] });
+  expect(output.after(5)).toEqual(['checking: 5.0 s so far', '']);
+});
+
 test('the bar gives way to other output, and to a question', () => {
   using output = open(true);
   {

@@ -19,15 +19,15 @@ import {
   openTarget,
   verifyTarget,
 } from '../service/target.ts';
-import { printResult, stderrLogger } from '../terminal/command-io.ts';
+import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
-import { followFailback } from './follow.ts';
+import { FAILBACK_CONTINUES, followFailback } from './follow.ts';
 import { type FailbackFlags, failBackMirror } from './mirror.ts';
 import { endText, planText } from './report.ts';
 
 /*
  * The `failback` command. In replica mode, the running etcd-syncer does the work, so a failback
- * continues if this command is killed. Mirror mode is in failback-mirror.ts.
+ * continues if this command is killed. Mirror mode is in mirror.ts.
  */
 
 const EXIT_NOT_DONE = 3;
@@ -123,6 +123,7 @@ async function carryOut(
     return await resultOf(
       running,
       (await postAndWait(running, FAILBACK_PATHS.abort, {})) as FailbackStatus,
+      'the rollback continues in the service: see `etcd-syncer status`',
     );
   if (flags.dryRun === true) return await start(running, flags);
   if (latest !== undefined && !hasOutcome(latest)) return await join(running, latest);
@@ -163,8 +164,12 @@ async function start(running: RunningSyncer, flags: FailbackFlags): Promise<Resu
   return { ...(await resultOf(running, begun)), plan };
 }
 
-async function resultOf(running: RunningSyncer, first: FailbackStatus): Promise<Result> {
-  const failback = await followFailback(running, first);
+async function resultOf(
+  running: RunningSyncer,
+  first: FailbackStatus,
+  ifInterrupted: string = FAILBACK_CONTINUES,
+): Promise<Result> {
+  const failback = await followFailback(running, first, interruptSignal(ifInterrupted));
   return { outcome: failback.step, failback };
 }
 

@@ -4,6 +4,10 @@ import type { FailbackStatus } from '../../server/status/fields/switchover-statu
 import { describeFailbackStep, hasOutcome } from '../../server/status/text/failback-text.ts';
 import { follow, type Output, type Polling, StepPrinter } from '../service/follow.ts';
 
+/** For Ctrl-C, once the service has the work. */
+export const FAILBACK_CONTINUES =
+  'the failback continues in the service: repeat this command to follow it, or run `etcd-syncer failback --abort`, which rolls it back until the overwrite begins';
+
 const POLLING: Polling = {
   intervalMs: 200,
   maxOutageMs: 0,
@@ -15,12 +19,13 @@ const POLLING: Polling = {
 export async function followFailback(
   running: Pick<RunningSyncer, 'call'>,
   first: FailbackStatus,
+  signal: AbortSignal,
   output: Output = process.stderr,
 ): Promise<FailbackStatus> {
   if (hasOutcome(first)) return first;
   using steps = new StepPrinter(output);
   steps.show(describeFailbackStep(first));
-  return await follow(running, POLLING, status => {
+  return await follow(running, { ...POLLING, signal }, status => {
     if (status === undefined) return undefined;
     const failback = status.switchover?.failback;
     if (failback?.started_at !== first.started_at)

@@ -19,6 +19,7 @@ import { sourceOf } from '../sources.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { runnable } from '../terminal/runnable.ts';
+import { FAILBACK_CONTINUES } from './follow.ts';
 import { followReversal, type ReadService } from './mirror-follow.ts';
 import { LAST_STEPS, nextSteps } from './next-steps.ts';
 import {
@@ -84,7 +85,9 @@ async function carryOut(
   // If this command is interrupted, the next one does not know the folder.
   if (prepared.saved)
     process.stderr.write(`The old source's data is in ${printable(prepared.saved.folder)}\n`);
-  const obstacle = await followReversal(pair, readService, signal);
+  const obstacle = await followReversal(pair, readService, signal).catch((error: unknown) => {
+    throw signal.aborted ? new SyncerError('INTERRUPTED', FAILBACK_CONTINUES) : error;
+  });
   if (obstacle === undefined) return { ...prepared, reversed: true, next_steps: LAST_STEPS };
   process.stderr.write(
     `The old source is not being overwritten yet, because ${printable(obstacle)}.\n`,

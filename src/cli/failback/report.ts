@@ -30,7 +30,7 @@ export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string
   const { old_source: old } = plan;
   return textOf([
     ...clusterLines(plan),
-    ...writeLines(plan, watched),
+    ...lateWriteLines(plan, watched),
     '',
     'A failback will:',
     `  1. Fence the old source, with virtual members at ${old.virtual_peer_urls.join(', ')}.`,
@@ -87,7 +87,7 @@ export function mirrorPlanText(plan: MirrorFailbackPlan, watched?: OldSourceStat
   return textOf([
     ...clusterLines(plan),
     ...(plan.promoted_at === undefined ? [] : [`Promoted at: ${plan.promoted_at}`]),
-    ...(plan.already_prepared ? [] : writeLines(plan, watched)),
+    ...(plan.already_prepared ? [] : lateWriteLines(plan, watched)),
     ...(plan.blockers.length === 0 ? ['', ...intent] : []),
     ...verdictLines(plan),
   ]);
@@ -130,7 +130,7 @@ export function lastWriteLines(watched: OldSourceStatus | undefined): readonly s
   ];
 }
 
-function writeLines(
+function lateWriteLines(
   { revision = 0, common_revision = revision }: FailbackCheck | MirrorFailbackPlan,
   watched: OldSourceStatus | undefined,
 ): readonly string[] {

@@ -24,6 +24,7 @@ async function confirmAndStart(
   request: PromotionRequest,
   flags: { readonly yes?: boolean },
 ): Promise<PromotionStatus> {
+  process.stderr.write('Checking that the standby is ready for a rehearsal.\n');
   const plan = await method.assess({ ...request, dryRun: true, check: false });
   if (!plan.ready || plan.error !== undefined) return { ...plan, dry_run: false, step: 'refused' };
   const lines = [

@@ -66,9 +66,13 @@ export class ServiceTasks implements Disposable {
 
 /** The tasks that have a remaining time, or else the innermost one. */
 export function currentTasks(): readonly TaskStatus[] {
-  const tasks = [...runningTasks(), ...serviceTasks].filter(({ background }) => !background);
+  const tasks = foregroundTasks();
   const advancing = tasks.filter(({ seconds_left }) => seconds_left !== undefined);
   return advancing.length > 0 ? advancing : tasks.slice(-1);
+}
+
+function foregroundTasks(): readonly TaskStatus[] {
+  return [...runningTasks(), ...serviceTasks].filter(({ background }) => !background);
 }
 
 function printRegularly(
@@ -82,7 +86,9 @@ function printRegularly(
     if (tasks.some(({ done }) => done !== undefined)) countedMs = nowMs;
     else if (nowMs - countedMs < GAP_MS) return;
     if (nowMs < nextMs) return;
-    for (const task of tasks.filter(isDue)) {
+    // A series of short tasks must not hide the long step that they belong to.
+    const due = tasks.some(isDue) ? tasks.filter(isDue) : foregroundTasks().filter(isDue).slice(-1);
+    for (const task of due) {
       print(task);
       nextMs = nowMs + LINE_INTERVAL_MS - SAMPLE_MS / 2;
     }
