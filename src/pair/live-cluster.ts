@@ -9,6 +9,7 @@ import { readClusterView } from '../clusters/primary/read.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
+import { readWhenCaughtUp } from '../etcd/client/catch-up.ts';
 import { urlOf } from '../etcd/client/endpoints.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError, unlessDenied } from '../etcd/client/grpc-errors.ts';
@@ -208,7 +209,7 @@ async function inspect(context: Context, deadlineMs?: number): Promise<ClusterFa
   using client = await sourceCluster(context).connect(
     deadlineMs === undefined ? {} : { deadlineMs },
   );
-  return await readFacts(client, context.config);
+  return await readWhenCaughtUp(client, () => readFacts(client, context.config));
 }
 
 async function readFacts(client: EtcdClient, config: Config): Promise<ClusterFacts> {

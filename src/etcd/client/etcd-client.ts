@@ -241,8 +241,17 @@ export class EtcdClient extends EtcdConnection {
     return this.call('Lease/LeaseTimeToLive', request, pb.LeaseTimeToLiveResponse);
   }
 
-  leases(): Promise<pb.LeaseLeasesResponse> {
-    return this.call('Lease/LeaseLeases', new Uint8Array(0), pb.LeaseLeasesResponse);
+  /** etcd cannot page this list. After a timeout, a member that still responds gets no deadline. */
+  async leases(): Promise<pb.LeaseLeasesResponse> {
+    const list = (options?: CallOptions): Promise<pb.LeaseLeasesResponse> =>
+      this.call('Lease/LeaseLeases', EMPTY_BYTES, pb.LeaseLeasesResponse, options);
+    try {
+      return await list();
+    } catch (error) {
+      if (!isDeadlineExceeded(error)) throw error;
+    }
+    await this.memberList({ linearizable: false });
+    return await list({ hasNoDeadline: true });
   }
 
   /**

@@ -93,6 +93,20 @@ test.each([false, true])(
   },
 );
 
+test('waits for a slow list of leases', async () => {
+  useFakeClock();
+  const endpoint = await fakeMember({
+    'Cluster/MemberList': () => new Uint8Array(0),
+    'Lease/LeaseLeases': () => {
+      vi.advanceTimersByTime(10 * DEADLINE_MS);
+      return pb.LeaseLeasesResponse.encode({ leases: [{}] }).finish();
+    },
+  });
+  const access = { tls: undefined, user: undefined, password: undefined };
+  using client = new EtcdClient({ ...access, endpoints: [endpoint], deadlineMs: DEADLINE_MS });
+  expect((await client.leases()).leases).toHaveLength(1);
+});
+
 test('gives up on a count if the member answers no pings', async () => {
   using client = await slowRangeClient(15_000, true);
   await expect(client.range({ ...RANGE, count_only: true })).rejects.toThrow('no response');
