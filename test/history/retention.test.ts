@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { TimelineFolder } from '../../src/history/store/layout.ts';
 import {
+  diskShortfall,
   filesUpTo,
   isBaseDue,
   isLastPart,
@@ -135,4 +136,26 @@ test('a timeline that awaits its base after a switchover is lost with the previo
   const inherited = { ...waiting, ...timeline([990], 999) };
   expect(isLastPart([previous, inherited])).toBe(false);
   expect(orphanedSwitchover([inherited])).toBeUndefined();
+});
+
+test('the disk needs room for the bases and the writes that are still to come', () => {
+  const hourMs = 3_600_000;
+  const shortfall = (observedMs: number, spareBytes: number, maxBytes = 1e6): number => {
+    const timelines = [timeline([0], observedMs)];
+    const freeBytes = reserveBytes(100) + spareBytes;
+    const usage = {
+      timelines,
+      freeBytes,
+      bytes: 200,
+      snapshotBytes: 0,
+      lacksRoom: false,
+      nowMs: 0,
+    };
+    return diskShortfall(usage, { retentionMs: 24 * hourMs, maxBytes });
+  };
+  // Three more bases, and 35 more hours of writes.
+  expect(shortfall(hourMs, 0)).toBe(3_800);
+  expect(shortfall(hourMs, 3_800)).toBe(0);
+  expect(shortfall(hourMs, 0, 1_000)).toBe(1_200);
+  expect(shortfall(1_000, 300), 'a short burst is not extrapolated').toBe(0);
 });

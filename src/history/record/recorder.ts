@@ -5,7 +5,7 @@ import type { Logger } from '../../base/logger.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
 import { freeBytes } from '../../base/util/files.ts';
 import { repeat } from '../../base/util/pause.ts';
-import { formatBytes } from '../../base/util/units.ts';
+import { formatBytes, formatSeconds } from '../../base/util/units.ts';
 import {
   type BaseFile,
   folderBytes,
@@ -14,6 +14,7 @@ import {
   type TimelineFolder,
 } from '../store/layout.ts';
 import {
+  diskShortfall,
   filesUpTo,
   firstIndexOf,
   hasSnapshot,
@@ -88,6 +89,7 @@ export class HistoryRecorder {
       limit_bytes: sizeLimit(timelines, this.#options.maxBytes),
       windows: windowsOf(timelines),
       problem: this.#problem,
+      warning: this.#warning,
     };
   }
 
@@ -152,6 +154,13 @@ export class HistoryRecorder {
     if (failure !== undefined) return failure;
     if (isInFuture(timelines.at(-1)?.endMs ?? 0)) return CLOCK_WAS_AHEAD;
     return Date.now() < this.#shortened.untilMs ? this.#shortened.text : undefined;
+  }
+
+  get #warning(): string | undefined {
+    const bytes = this.#usage ? diskShortfall(this.#usage, this.#options) : 0;
+    if (bytes === 0) return undefined;
+    const period = formatSeconds(this.#options.retentionMs / 1_000);
+    return `the disk of --data-dir is about ${formatBytes(bytes)} too small for a history of ${period}: add space, or lower --history-retention`;
   }
 
   get #mayRetry(): boolean {

@@ -10,6 +10,8 @@ export interface HistoryStatus {
   readonly windows: readonly HistoryWindow[];
   /** Why the history is shorter than requested, or does not advance. */
   readonly problem?: string | undefined;
+  /** Why it is expected to become shorter than requested. */
+  readonly warning?: string | undefined;
 }
 
 interface HistoryWindow {
@@ -35,7 +37,13 @@ export function windowsOf(timelines: readonly TimelineFolder[]): HistoryWindow[]
   );
 }
 
-export function describeHistory({ windows, bytes, limit_bytes, problem }: HistoryStatus): string {
+export function describeHistory({
+  windows,
+  bytes,
+  limit_bytes,
+  problem,
+  warning,
+}: HistoryStatus): string {
   const restorable = windows
     .map(({ from, to, from_revision, continues }, i) => {
       const transition = i === 0 ? '' : `, then a ${continues ? 'switchover' : 'gap'}, `;
@@ -45,6 +53,6 @@ export function describeHistory({ windows, bytes, limit_bytes, problem }: Histor
   return [
     restorable || 'nothing can be restored yet',
     `${formatBytes(bytes)} of ${formatBytes(limit_bytes)}`,
-    ...(problem === undefined ? [] : [problem]),
+    ...[problem, warning].filter(text => text !== undefined),
   ].join('; ');
 }

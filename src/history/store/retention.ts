@@ -18,6 +18,9 @@ const MAX_OVERRUN = 2;
 /** Deleting a history below this share of the free space would not help replication. */
 const NEGLIGIBLE_SHARE = 1 / 200;
 
+/** A shorter time says too little about the write rate. */
+const MIN_OBSERVED_MS = 10 * 60_000;
+
 export interface Limits {
   readonly retentionMs: number;
   readonly maxBytes: number;
@@ -52,6 +55,26 @@ export function databaseBytes(timelines: readonly TimelineFolder[]): number {
 /** The bases that a full period needs come on top, so that a large database cannot displace the writes. */
 export function sizeLimit(timelines: readonly TimelineFolder[], maxBytes: number): number {
   return maxBytes + sizeOf(snapshotsOf(timelines).slice(-KEPT_BASES));
+}
+
+/** Estimates how much more disk the history will need to cover its whole period; 0 if it has enough. */
+export function diskShortfall(
+  { timelines, freeBytes, snapshotBytes }: Usage,
+  { retentionMs, maxBytes }: Limits,
+): number {
+  const database = databaseBytes(timelines);
+  const writes = Math.min(maxBytes, KEPT_PERIODS * retentionMs * bytesPerMs(timelines.at(-1)));
+  const needed = KEPT_BASES * database + writes + reserveBytes(database);
+  const held = sizeOf([...snapshotsOf(timelines), ...timelines.flatMap(each => each.segments)]);
+  return Math.max(0, Math.ceil(needed - held - snapshotBytes - freeBytes));
+}
+
+function bytesPerMs(timeline: TimelineFolder | undefined): number {
+  const base = timeline?.bases[0];
+  if (timeline === undefined || base === undefined) return 0;
+  const observedMs = timeline.endMs - base.timeMs;
+  const written = sizeOf(timeline.segments.filter(({ index }) => index >= base.index));
+  return observedMs < MIN_OBSERVED_MS ? 0 : written / observedMs;
 }
 
 function snapshotsOf(timelines: readonly TimelineFolder[]): StoredFile[] {

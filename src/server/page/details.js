@@ -66,6 +66,7 @@ function renderRestorable({ history }) {
   if (rows.length === 0) rows.push(['can be restored', 'nothing yet']);
   rows.push(['size', `${bytes(history.bytes)} of ${bytes(history.limit_bytes)}`]);
   if (history.problem !== undefined) rows.push(['problem', history.problem]);
+  if (history.warning !== undefined) rows.push(['warning', history.warning]);
   setRows('restorable', rows);
 }
 
