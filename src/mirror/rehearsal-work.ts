@@ -4,6 +4,7 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { startTask } from '../base/tasks.ts';
 import { startRepeating } from '../base/util/pause.ts';
 import { destinationCluster } from '../clusters/cluster.ts';
+import type { SaveOutcome } from '../old-source/save-rehearsal.ts';
 import type { ModeContext } from '../server/mode.ts';
 import type { RehearsalStatus } from '../server/status/fields/rehearsal-status.ts';
 import { refuseDuringRehearsal } from './admission.ts';
@@ -84,11 +85,12 @@ export class RehearsalWork {
     const { current, blocker } = this.#tracker;
     // Like any failover, this one waits for a standby that is down.
     if (blocker !== undefined && !isRetried(blocker.code)) throw blocker;
+    let saved: SaveOutcome | undefined;
     if (current !== undefined) {
       // No leadership gates this client, because a full standby grants no lease.
       using client = await destinationCluster(context).connect();
       const signal = AbortSignal.any([until, cancelled.signal]);
-      await discardRehearsal(
+      saved = await discardRehearsal(
         {
           context,
           client,
@@ -100,6 +102,6 @@ export class RehearsalWork {
       );
       await this.#tracker.end();
     }
-    this.#promoter.noteRehearsalEnded();
+    this.#promoter.noteRehearsalEnded(saved);
   }
 }

@@ -1,11 +1,11 @@
 import { existsSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { startTask } from '../base/tasks.ts';
 import { diskSpaceShortage, RESERVE_BYTES } from '../base/util/files.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
-import { formatBytes } from '../base/util/units.ts';
+import { formatBytes, formatCountOf } from '../base/util/units.ts';
 import { type SavedChanges, type SaveOptions, saveChanges } from './save.ts';
 import { saveHistory } from './save-history.ts';
 
@@ -77,6 +77,13 @@ async function save(options: RehearsalSaveOptions, limit: FailoverLimit): Promis
     policy: limit.isFailover() ? { ...policy, limiter: undefined } : policy,
     reserveBytes: reserveFor(bytes),
   });
+}
+
+/** For the report of a failover that has ended a rehearsal. */
+export function describeSave(outcome: SaveOutcome): string {
+  if ('unsaved' in outcome) return `the rehearsal's writes were not saved: ${outcome.unsaved}`;
+  const file = join(outcome.folder, 'changes.jsonl');
+  return `the rehearsal's writes were discarded, after saving ${formatCountOf(outcome.changes, 'change')} in ${file}`;
 }
 
 /** For the plan of an undo: says if `dir` has no room for a database of that size. */

@@ -2,6 +2,7 @@ import { ERROR_CODES, isFatalSourceError } from '../../base/errors/error-codes.t
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { describeSave, type SaveOutcome } from '../../old-source/save-rehearsal.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { FINISH_REQUEST, type Promotion } from '../../server/promotion/queue.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
@@ -78,6 +79,8 @@ export class Promoter {
   /** When the process or its current pipeline started. Earlier silence was not observed. */
   #listeningSinceMs = performance.now();
   #listener: Pipeline | undefined;
+  /** By the failover that has ended the rehearsal, which may take several attempts. */
+  readonly #rehearsalWrites = new WeakMap<PromotionRequest, SaveOutcome>();
 
   constructor(context: PromoterContext, options: PromoterOptions) {
     this.#context = context;
@@ -134,8 +137,10 @@ export class Promoter {
   }
 
   /** Records that the waiting failover has waited for a rehearsal's end, and not for the source. */
-  noteRehearsalEnded(): void {
-    if (this.#waiting !== undefined) this.#waiting.hasEndedRehearsal = true;
+  noteRehearsalEnded(saved?: SaveOutcome): void {
+    if (this.#waiting === undefined) return;
+    this.#waiting.hasEndedRehearsal = true;
+    if (saved !== undefined) this.#rehearsalWrites.set(this.#waiting.request, saved);
   }
 
   /**
@@ -289,7 +294,8 @@ export class Promoter {
             ? rehearsalWarnings(this.#context, destination, request.skipCompaction)
             : [],
         ]);
-        return warnings.flat();
+        const saved = this.#rehearsalWrites.get(request);
+        return warnings.flat().concat(saved ? describeSave(saved) : []);
       },
     });
     promotions.add(promotion);

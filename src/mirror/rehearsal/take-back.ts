@@ -60,11 +60,12 @@ export function verifiedRevision(
 /**
  * Ends a rehearsal for a real failover, which waits neither for its clients nor for a backup to
  * succeed. It waits for a standby that is down, and throws if only the operator can help.
+ * Returns undefined if the rehearsal had already ended.
  */
 export async function discardRehearsal(
   standby: PromotedStandby,
   request?: PromotionRequest,
-): Promise<void> {
+): Promise<SaveOutcome | undefined> {
   const { context, signal } = standby;
   const { logger } = context;
   let saved: SaveOutcome | undefined;
@@ -84,6 +85,7 @@ export async function discardRehearsal(
     maxDelayMs: RETRY_MS,
     isPermanent: ({ code }) => code !== 'DEST_UNREACHABLE',
   });
+  return saved;
 }
 
 export async function cleanupOfRehearsal(standby: PromotedStandby): Promise<Cleanup> {

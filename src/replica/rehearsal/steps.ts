@@ -11,7 +11,7 @@ import type { RunContext } from '../../config/context.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import { requestId } from '../../learner/membership/request-id.ts';
 import { type SavedChanges, saveChanges } from '../../old-source/save.ts';
-import { saveRehearsal } from '../../old-source/save-rehearsal.ts';
+import { describeSave, saveRehearsal } from '../../old-source/save-rehearsal.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
 import { type FencedMember, RunningCluster } from '../adoption/running-cluster.ts';
 import { confirmationOf, leaveTrace } from '../adoption/trace.ts';
@@ -430,8 +430,8 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     const standby = { clusterId: promotion.standby, real: pending.real };
     try {
       const until = AbortSignal.any([halt, failover.signal]);
-      const ofLate = await awaitSeeded(this.#context, standby, until);
-      this.#warning = [this.#warning, ofLate].filter(Boolean).join('; ') || undefined;
+      const notServing = await awaitSeeded(this.#context, standby, until);
+      this.#warning = [this.#warning, notServing].filter(Boolean).join('; ') || undefined;
     } catch (error) {
       if (!failover.signal.aborted) throw error;
     }
@@ -456,10 +456,11 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   }
 }
 
-function notesOn({ extras = [], unsaved, warning }: PendingUndo): string[] {
+function notesOn({ extras = [], saved, unsaved, warning }: PendingUndo): string[] {
   return [
     ...extras.map(extra => `${describeExtra(extra)} was removed from the standby`),
-    unsaved && `the rehearsal's writes were not saved: ${unsaved}`,
+    saved && describeSave(saved),
+    unsaved && describeSave({ unsaved }),
     warning,
   ].filter(text => text !== undefined);
 }
