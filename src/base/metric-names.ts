@@ -294,7 +294,7 @@ export const METRICS = {
       '1 if the cluster that is configured as the standby is now the source.',
     ),
     etcd_syncer_switchover_step: gauge(
-      '1 for the current step of a switchover or failback in progress: adopting, fencing, claiming, promoting, saving, seeding, rolling-back.',
+      '1 for the current step of a switchover or failback in progress: adopting, fencing, claiming, promoting, reversing (once writes have resumed), saving, seeding, rolling-back.',
       'step',
     ),
     etcd_syncer_switchover_step_seconds: gauge(

@@ -166,15 +166,15 @@ test('a promotion fires no reminder until it has lasted a day without interrupti
   ).toContain('SUCCESS');
 }, 300_000);
 
-test('a failback may seed for 30 minutes before it counts as stuck', () => {
-  const seedingFor = (seconds: number): Series => ({
-    [series('etcd_syncer_switchover_step', 'step="seeding"')]: '1x180',
+test.each(['seeding', 'reversing'])('%s counts as stuck only after 30 minutes', step => {
+  const lasting = (seconds: number): Series => ({
+    [series('etcd_syncer_switchover_step', `step="${step}"`)]: '1x180',
     [series('etcd_syncer_switchover_step_seconds')]: `${seconds}x180`,
   });
   expect(
     runTests([
-      alertTest('slow', seedingFor(1_700), []),
-      alertTest('stuck', seedingFor(1_900), ['EtcdSyncerSwitchoverStuck']),
+      alertTest('slow', lasting(1_700), []),
+      alertTest('stuck', lasting(1_900), ['EtcdSyncerSwitchoverStuck']),
     ]),
   ).toContain('SUCCESS');
 });

@@ -157,8 +157,10 @@ function exportSwitchover(metrics: Metrics, status: SwitchoverStatus): void {
     failback === undefined || hasOutcome(failback) ? activeSwitchover(status) : failback;
   metrics.setTotal('etcd_syncer_switchovers_total', status.count);
   metrics.set('etcd_syncer_switchover_reversed', Number(status.reversed));
-  for (const step of [...Object.keys(SWITCHOVER_STEPS), 'saving', 'seeding'])
-    metrics.set('etcd_syncer_switchover_step', Number(active?.step === step), { step });
+  // The alert takes a long `promoting` to mean that clients cannot write.
+  const current = activeSwitchover(status)?.writes_resumed ? 'reversing' : active?.step;
+  for (const step of [...Object.keys(SWITCHOVER_STEPS), 'reversing', 'saving', 'seeding'])
+    metrics.set('etcd_syncer_switchover_step', Number(current === step), { step });
   metrics.set('etcd_syncer_switchover_step_seconds', active?.step_seconds ?? 0);
 }
 

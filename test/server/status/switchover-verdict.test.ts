@@ -1,4 +1,6 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { Metrics } from '../../../src/base/metrics.ts';
+import { exportMetrics } from '../../../src/server/status/export-metrics.ts';
 import type { SwitchoverAttempt } from '../../../src/server/status/fields/switchover-status.ts';
 import { formatStatus } from '../../../src/server/status/text/status-text.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
@@ -28,6 +30,25 @@ test('a slow cleanup after writes have resumed is not stuck', () => {
     state: 'warning',
     text: expect.stringContaining('the new primary accepts writes'),
   });
+});
+
+test('the metric leaves the step `promoting` once writes have resumed', async () => {
+  const attempt: SwitchoverAttempt = {
+    from: 'a',
+    to: 'b',
+    started_at: STARTED,
+    step: 'promoting',
+    writes_resumed: true,
+  };
+  const metrics = new Metrics();
+  onTestFinished(() => metrics.close());
+  exportMetrics(metrics, () => ({
+    ...FOLLOWING,
+    switchover: { count: 0, reversed: false, attempt },
+  }));
+  expect((await metrics.text()).match(/^etcd_syncer_switchover_step\{.* 1$/gm)).toEqual([
+    'etcd_syncer_switchover_step{step="reversing"} 1',
+  ]);
 });
 
 test('a rollback is a warning for ten minutes, and a completed switchover is none', () => {

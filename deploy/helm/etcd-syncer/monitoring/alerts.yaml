@@ -323,10 +323,11 @@ groups:
 
       - alert: EtcdSyncerSwitchoverStuck
         # The other steps time out and roll back. A failback copies a database in saving and seeding.
+        # In reversing, clients can write again.
         expr: |
           etcd_syncer_switchover_step{job="etcd-syncer",step=~"claiming|promoting|rolling-back"} == 1
           and on (job, instance) etcd_syncer_switchover_step_seconds{job="etcd-syncer"} > 30
-          or etcd_syncer_switchover_step{job="etcd-syncer",step=~"saving|seeding"} == 1
+          or etcd_syncer_switchover_step{job="etcd-syncer",step=~"reversing|saving|seeding"} == 1
           and on (job, instance) etcd_syncer_switchover_step_seconds{job="etcd-syncer"} > 1800
         labels: { severity: critical }
         annotations:
