@@ -1,6 +1,7 @@
 import { openStream } from '../../base/http/client.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 
+export const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 const DEADLINE_MS = 2_000;
 /** Size limit for /metrics, which is typically about 160 KB. */
 const MAX_METRICS_BYTES = 4 * 1024 * 1024;
@@ -35,6 +36,11 @@ export class MemberMetrics {
   value(name: string): number | undefined {
     const value = Number(new RegExp(`^${name} (\\S+)$`, 'm').exec(this.#text)?.[1]);
     return Number.isFinite(value) ? value : undefined;
+  }
+
+  get watches(): number {
+    // etcd can count the end of a watch twice.
+    return Math.max(0, this.value(WATCHERS_METRIC) ?? 0);
   }
 
   /** True while the member receives a leader's snapshot, or loads it. */

@@ -24,6 +24,7 @@ export interface MemberReport {
   readonly revision?: number | undefined;
   readonly term?: number;
   readonly leases?: number | undefined;
+  readonly watches?: number;
   readonly databaseBytes?: number | undefined;
   readonly quotaBytes?: number | undefined;
   /** True if it has asked its leader for a NOSPACE alarm. */

@@ -246,7 +246,5 @@ export async function hasCorruptAlarm(ports: readonly ClientPort[]): Promise<boo
 
 export async function countWatchers(ports: readonly ClientPort[]): Promise<number> {
   const metrics = await Promise.all(ports.map(port => port.metrics()));
-  const counts = metrics.map(each => each.value('etcd_debugging_mvcc_watcher_total') ?? 0);
-  // etcd can count the end of a watch twice.
-  return counts.reduce((sum, count) => sum + Math.max(0, count), 0);
+  return metrics.reduce((sum, { watches }) => sum + watches, 0);
 }

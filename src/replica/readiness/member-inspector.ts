@@ -3,6 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import type { Context } from '../../config/context.ts';
 import { databaseSizeFromMetrics } from '../../download/database-sizes.ts';
+import { REVISION_METRIC } from '../../etcd/client/catch-up.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
@@ -108,8 +109,12 @@ export class MemberInspector implements Disposable {
     const metrics = await port.metrics();
     this.#requireSameMember(metrics.memberId);
     const size = databaseSizeFromMetrics(metrics);
-    this.#update({ databaseBytes: size?.bytes, quotaBytes: size?.quotaBytes });
-    return metrics.value('etcd_debugging_mvcc_current_revision');
+    this.#update({
+      databaseBytes: size?.bytes,
+      quotaBytes: size?.quotaBytes,
+      watches: metrics.watches,
+    });
+    return metrics.value(REVISION_METRIC);
   }
 
   async #readStatus(client: EtcdClient, isRefresh: boolean): Promise<number> {

@@ -62,6 +62,8 @@ export interface ReadinessParts {
 export interface StandbyFigures {
   readonly revision?: number | undefined;
   readonly leases?: number | undefined;
+  /** Open at all members together. */
+  readonly watches?: number;
   readonly databaseBytes?: number | undefined;
   /** The smallest of the members' quotas. */
   readonly quotaBytes?: number | undefined;
@@ -260,6 +262,7 @@ export class Readiness {
     this.#figures = {
       revision: latest?.revision ?? revision,
       leases: applying.find(report => report.leases !== undefined)?.leases ?? leases,
+      watches: reports.reduce((sum, { watches = 0 }) => sum + watches, 0),
       databaseBytes: latest?.databaseBytes ?? databaseBytes,
       quotaBytes: quotas.length > 0 ? Math.min(...quotas) : undefined,
       sourceRevision: (latest && before) ?? sourceRevision,

@@ -74,6 +74,7 @@ export function replicaStatus(
       checked_seconds: secondsOf(readiness.msSinceChecked),
       database_bytes: readiness.figures.databaseBytes,
       quota_bytes: readiness.figures.quotaBytes,
+      watches: readiness.figures.watches,
       ...(at === undefined ? {} : { compared_at: at.toISOString() }),
       ...(directWrite === undefined ? {} : { last_direct_write_at: directWrite.at.toISOString() }),
       ...(leases === undefined ? {} : { leases }),

@@ -115,8 +115,9 @@ function entryLimit(
 export function secondsToSkip(
   { written, jump }: SkipPlan,
   { databaseBytes }: StandbySize,
+  cancelsWatches = false,
 ): number | undefined {
-  const bytes = jump > 0 ? databaseBytes : 0;
+  const bytes = jump > 0 || cancelsWatches ? databaseBytes : 0;
   if (bytes === undefined) return undefined;
   return Math.ceil(written / ENTRIES_PER_SECOND + bytes / SNAPSHOT_BYTES_PER_SECOND);
 }

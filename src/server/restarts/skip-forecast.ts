@@ -17,17 +17,20 @@ import { KEYS_PER_WRITE } from './types.ts';
 export function forecastReplicaSkip(
   { seconds, rate }: Outage,
   request: PromotionRequest,
-  replica: Pick<NonNullable<Status['replica']>, 'database_bytes' | 'quota_bytes'> = {},
+  replica: Pick<NonNullable<Status['replica']>, 'database_bytes' | 'quota_bytes' | 'watches'> = {},
 ): SkipStatus {
   const size = { databaseBytes: replica.database_bytes, quotaBytes: replica.quota_bytes };
   const revisions = estimateLostRevisions(rate, seconds);
   const plan = planSkip(revisions, request, size);
+  const cancelsWatches =
+    (replica.watches ?? 0) > 0 && !(request.keepWatches || request.skipCompaction);
   return {
     outage_seconds: seconds,
     revisions,
-    method: plan.jump > 0 ? 'snapshot' : 'writes',
-    seconds: secondsToSkip(plan, size),
+    method: plan.jump > 0 || cancelsWatches ? 'snapshot' : 'writes',
+    seconds: secondsToSkip(plan, size, cancelsWatches),
     sufficient: plan.excess === 0,
+    ...(cancelsWatches && { cancels_watches: true }),
   };
 }
 

@@ -92,6 +92,8 @@ interface ReplicaStatus {
   readonly database_bytes?: number | undefined;
   /** The smallest of the members' quotas. */
   readonly quota_bytes?: number | undefined;
+  /** The watches that are open at the members. */
+  readonly watches?: number | undefined;
   /**
    * When a client last wrote directly to the source's endpoints (ISO 8601); undefined = not since
    * replication caught up.

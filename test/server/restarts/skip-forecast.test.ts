@@ -19,6 +19,19 @@ test("a replica's status gives the cost of a long skip only", () => {
   expect(describe({ ...HOUR, rate: 10 })).toBeUndefined();
 });
 
+test('open watches cost a snapshot after any outage, unless they are kept', () => {
+  const replica = { database_bytes: 1e9, quota_bytes: 2e9, watches: 1 };
+  const describe = (options = {}) =>
+    describeSkip(
+      forecastReplicaSkip({ seconds: 5, rate: 1 }, failoverWith(options), replica),
+      true,
+      options,
+    );
+  expect(describe()).toMatch(/cancel the open watches by .* snapshot, which takes about \d\d/);
+  expect(describe({ keep_watches: true })).toBeUndefined();
+  expect(describe({ skip_compaction: true })).toBeUndefined();
+});
+
 test.each([
   ['high', {}, { method: 'none', sufficient: true }],
   [0, {}, { method: 'writes', seconds: 1_801, sufficient: false }],

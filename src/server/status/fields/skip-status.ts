@@ -19,6 +19,8 @@ export interface SkipStatus {
   readonly seconds?: number | undefined;
   /** False if the stored options allow only a part. */
   readonly sufficient: boolean;
+  /** Present if watches are open at a replica, so that even a short outage takes a snapshot. */
+  readonly cancels_watches?: true;
 }
 
 export function effectOfSkip(
@@ -50,6 +52,8 @@ export function describeSkip(
   }
   const how = method === 'snapshot' ? ' by sending the standby a snapshot' : '';
   const time = seconds === undefined ? '' : `, which takes about ${formatSeconds(seconds)}`;
+  if (skip.cancels_watches)
+    return `However short the outage, it would cancel the open watches${how}${time}.`;
   const watches = effect ? ' That can cancel idle watches at the standby.' : '';
   return `${after} skip ${count}${how}${time}.${watches}`;
 }

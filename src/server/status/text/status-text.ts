@@ -19,8 +19,8 @@ import type { PublishStatus, WatchStatus, ZooKeeperStatus } from '../fields/sour
 import {
   figureFilter,
   hasLearner,
-  isConnected,
   isBacklogKnown,
+  isConnected,
   isLagKnown,
   isSilent,
   POSITIONS,
