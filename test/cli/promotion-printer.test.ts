@@ -1,6 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import type { Logger } from '../../src/base/logger.ts';
 import { PromotionPrinter } from '../../src/cli/promote/promotion-printer.ts';
+import { completionText } from '../../src/cli/promote/report.ts';
 import { currentTasks, ServiceTasks } from '../../src/cli/terminal/progress.ts';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
 import { useFakeClock } from '../kit/clock.ts';
@@ -66,6 +67,17 @@ test('warnings are printed before clients are told to switch', () => {
     '',
   ]);
 });
+
+test.each([{ destination: 'a,b,c' }, { destination: 'peers', client_urls: ['a', 'b', 'c'] }])(
+  'the last line names the members that do not serve, and the other endpoints of %j',
+  urls => {
+    const not_serving = [{ name: 'm2', client_urls: ['b'] }];
+    const status: Partial<PromotionStatus> = { ...urls, warnings: [], not_serving };
+    expect(completionText(status as PromotionStatus)).toBe(
+      'Promoted, but member m2 does not serve. Switch clients to the destination now, using only a,c.',
+    );
+  },
+);
 
 test('a blocker after the end of replication is printed once', () => {
   const written: string[] = [];

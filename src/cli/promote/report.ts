@@ -176,10 +176,30 @@ export function completionText(status: PromotionStatus): string {
     ...warningsOf(status).map(issue => `  ${issueText(issue)}`),
     ...restartLines(status, 'locks'),
   ].map(printable);
-  const [heading, result] = status.rehearsal
-    ? ['Before you test:', 'The standby is writable. Start the clients that you want to test.']
-    : ['Before you switch clients:', 'Promotion complete. Switch clients to the destination now.'];
-  return [...(lines.length > 0 ? [heading, ...lines] : []), result].join('\n');
+  const heading = status.rehearsal ? 'Before you test:' : 'Before you switch clients:';
+  return [...(lines.length > 0 ? [heading, ...lines] : []), printable(resultLine(status))].join(
+    '\n',
+  );
+}
+
+function resultLine(status: PromotionStatus): string {
+  const { rehearsal, not_serving: absent } = status;
+  if (absent === undefined)
+    return rehearsal
+      ? 'The standby is writable. Start the clients that you want to test.'
+      : 'Promotion complete. Switch clients to the destination now.';
+  const names = absent.map(({ name }) => name).join(', ');
+  const problem =
+    absent.length > 1 ? `members ${names} do not serve` : `member ${names} does not serve`;
+  const urls = servingUrls(status).join() || 'the other members';
+  return rehearsal
+    ? `The standby is writable, but ${problem}. Start the clients that you want to test, at ${urls}.`
+    : `Promoted, but ${problem}. Switch clients to the destination now, using only ${urls}.`;
+}
+
+function servingUrls({ destination, client_urls, not_serving = [] }: PromotionStatus): string[] {
+  const avoided = not_serving.flatMap(member => member.client_urls);
+  return [...new Set(client_urls ?? destination.split(','))].filter(url => !avoided.includes(url));
 }
 
 /** The JSON names locks in both lists, and the text in only one. */

@@ -4,14 +4,16 @@ import { retry } from '../../base/util/retry.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
 import type { Checkpoint, OpenedCheckpoint, Opening } from '../../checkpoint/types.ts';
 import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
+import type { NotServing } from '../../clusters/serving.ts';
 import type { Context, RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
-import type {
-  PromotionIssue,
-  PromotionRequest,
-  PromotionStatus,
+import {
+  type PromotionIssue,
+  type PromotionRequest,
+  type PromotionStatus,
+  withNotServing,
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
 import type { State } from '../../storage/state/state.ts';
@@ -28,6 +30,7 @@ import { positionsOf } from './promotion-positions.ts';
 import { newRecord, PromotionRecordStore } from './promotion-record-store.ts';
 import { PromotionReadiness } from './readiness.ts';
 import { keepLearner, startRetiring } from './retire-source.ts';
+import { checkEndpoints } from './serving-endpoints.ts';
 import { settlePromoted } from './settle-promoted.ts';
 import { SideChecks } from './side-checks.ts';
 import { StepTracker } from './step-tracker.ts';
@@ -87,6 +90,7 @@ export class MirrorPromotion {
   #restoredLeases: ReadonlyMap<bigint, number> = new Map();
   #keepaliveDelays: ReadonlyMap<bigint, number> = new Map();
   #recordWarnings: readonly PromotionIssue[] = [];
+  #notServing: readonly NotServing[] = [];
   #error: SyncerError | undefined;
 
   constructor(context: PromotionContext, options: PromotionOptions) {
@@ -160,7 +164,7 @@ export class MirrorPromotion {
     const verdict =
       opening === undefined ? evaluated : { ...evaluated, ready: true, hindrances: [] };
     const error = this.#error;
-    return {
+    const status: PromotionStatus = {
       step: this.#steps.current,
       progress: this.#steps.progress,
       dry_run: this.request.dryRun,
@@ -178,6 +182,7 @@ export class MirrorPromotion {
       ...this.#leaseReport?.(),
       error: error && { code: error.code, message: error.message },
     };
+    return withNotServing(status, this.#notServing);
   }
 
   /**
@@ -476,6 +481,7 @@ export class MirrorPromotion {
     this.#readiness.record({ missed, lost });
     if (this.keepsHistory) await this.#checks.readHistory(replication, signal);
     await this.#readiness.readRevision(client, signal);
+    this.#notServing = await checkEndpoints(this.#context, client, signal);
     this.#restoredLeases = leases.restored;
     this.#keepaliveDelays = leases.keepaliveDelays;
     const scope = this.#leaseScope(this.#recorded);

@@ -25,7 +25,6 @@ import { encodeName } from '../core/claim.ts';
 import { encodeRemoval } from '../core/leadership-transfer.ts';
 import { PeerPorts } from '../peer/peer-ports.ts';
 import { MemberViews } from './member-views.ts';
-import { warnOfStragglers } from './stragglers.ts';
 import { NeutralLink } from './neutral-link.ts';
 
 const POLL_MS = 25;
@@ -287,17 +286,15 @@ export class Adopter {
 
 /**
  * Resolves once a promoted cluster would survive a power loss without its virtual members. A member
- * that crashes before that needs their votes again, and gets them. Returns the warnings of
- * `warnOfStragglers`.
+ * that crashes before that needs their votes again, and gets them. Returns the minority that has
+ * not confirmed this yet.
  */
 export async function makePromotionDurable(
   options: Omit<AdopterOptions, 'termLimit'>,
   signal: AbortSignal,
-): Promise<readonly string[]> {
-  const { cluster, http, logger } = options;
+): Promise<readonly Member[]> {
   const adopter = new Adopter({ ...options, termLimit: Number.POSITIVE_INFINITY });
-  const stragglers = await adopter.release(signal).finally(() => adopter.stop());
-  return await warnOfStragglers(new PeerPorts(http, cluster.clusterId, logger), stragglers, logger);
+  return await adopter.release(signal).finally(() => adopter.stop());
 }
 
 function linkKey(virtualId: bigint, realId: bigint): string {

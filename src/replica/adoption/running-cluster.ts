@@ -4,12 +4,8 @@ import { pause } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import { type ProgressSampler, whileAdvancing } from '../../base/util/while-advancing.ts';
 import type { Context } from '../../config/context.ts';
-import {
-  APPLIED_METRIC,
-  COMMITTED_METRIC,
-  REVISION_METRIC,
-  readUnlessBusy,
-} from '../peer/applied-metrics.ts';
+import { APPLIED_METRIC, COMMITTED_METRIC, REVISION_METRIC } from '../../etcd/client/catch-up.ts';
+import { readUnlessBusy } from '../peer/applied-metrics.ts';
 import { catchUpProgress } from '../peer/catching-up.ts';
 import type { ClientPort, ClientPortsOptions } from '../peer/client-ports.ts';
 import { Adopter, type AdopterOptions } from './adopter.ts';

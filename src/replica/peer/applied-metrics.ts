@@ -3,12 +3,10 @@ import { hasTimedOut } from '../../base/http/client.ts';
 import { startTask } from '../../base/tasks.ts';
 import { pause } from '../../base/util/pause.ts';
 import { whileAdvancing } from '../../base/util/while-advancing.ts';
+import { APPLIED_METRIC, COMMITTED_METRIC } from '../../etcd/client/catch-up.ts';
 import type { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 import type { ClientPort } from './client-ports.ts';
 
-export const REVISION_METRIC = 'etcd_debugging_mvcc_current_revision';
-export const APPLIED_METRIC = 'etcd_server_proposals_applied_total';
-export const COMMITTED_METRIC = 'etcd_server_proposals_committed_total';
 /** Polls become rarer during a long wait, because each one slows down the member's applying. */
 const POLL = { firstMs: 20, maxMs: 200 };
 /** Give up on a member that is silent, or has nothing to apply, for this long. */

@@ -4,9 +4,10 @@ import { startTask } from '../../base/tasks.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { pause } from '../../base/util/pause.ts';
 import { type ProgressSampler, whileAdvancing } from '../../base/util/while-advancing.ts';
+import type { MemberProbe } from '../../clusters/serving.ts';
 import type { Context } from '../../config/context.ts';
+import { CatchUpMeter } from '../../etcd/client/catch-up.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { APPLIED_METRIC, COMMITTED_METRIC, REVISION_METRIC } from './applied-metrics.ts';
 import { type ClientPort, ClientPorts, type ClientPortsOptions } from './client-ports.ts';
 import { openPeerClient, standbyPeerSettings } from './peer-client.ts';
 import { PeerPorts } from './peer-ports.ts';
@@ -23,28 +24,16 @@ const STRAGGLER_MS = 10_000;
 
 type Cluster = ClientPortsOptions & { readonly clusterId: bigint };
 
-/**
- * Advances while any member installs a snapshot, or works on entries that were already committed at
- * the previous sample. Keeping up with new writes is not progress.
- */
+/** Advances while any member does: see `CatchUpMeter`. */
 export function catchUpProgress(context: Context, options: ClientPortsOptions): ProgressSampler {
-  const previous = new Map<string, { readonly committed: number; readonly done: number }>();
-  let progress = 0;
-  const sample = async (port: ClientPort): Promise<void> => {
-    const metrics = await port.metrics();
-    const applied = metrics.value(APPLIED_METRIC) ?? 0;
-    // The applied index moves only after a whole batch of entries, but the revision with each.
-    const done = applied + (metrics.value(REVISION_METRIC) ?? 0);
-    const before = previous.get(port.url);
-    previous.set(port.url, { committed: metrics.value(COMMITTED_METRIC) ?? 0, done });
-    const isApplying = before !== undefined && applied < before.committed && done !== before.done;
-    if (isApplying || metrics.isInstallingSnapshot) progress += 1;
-  };
+  const meter = new CatchUpMeter();
+  const sample = async (port: ClientPort): Promise<unknown> =>
+    meter.sample(port.url, await port.metrics());
   return async () => {
     using ports = new ClientPorts(context, options);
     // A member that cannot be read shows no progress.
     await Promise.allSettled((await ports.findResponding()).map(sample));
-    return progress || undefined;
+    return meter.progress;
   };
 }
 
@@ -103,6 +92,17 @@ export async function awaitSeeded(
   const warning = `${[...problems.values()].join('; ')}: check \`etcd-syncer status\` before you rely on the standby`;
   context.logger.warn(warning);
   return warning;
+}
+
+/** For `findNotServing`. */
+export function probesOf(context: Context, cluster: Cluster): readonly MemberProbe[] {
+  const peers = new PeerPorts(cluster.http, cluster.clusterId, context.logger);
+  return cluster.members.map(member => ({
+    member: { name: member.name || formatId(member.id), client_urls: member.clientUrls },
+    ping: () => peers.listAt(member),
+    read: () => peers.awaitApplied(member),
+    progress: catchUpProgress(context, { ...cluster, members: [member] }),
+  }));
 }
 
 function describeMember({ id, name }: Member): string {

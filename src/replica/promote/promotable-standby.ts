@@ -1,9 +1,11 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
+import type { MemberProbe } from '../../clusters/serving.ts';
 import type { Context } from '../../config/context.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -33,6 +35,7 @@ import {
   skippingKey,
   skipRevisions,
 } from '../core/skip-revisions.ts';
+import { probesOf } from '../peer/catching-up.ts';
 import { ClientPorts, hasCorruptAlarm } from '../peer/client-ports.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
 import { type PromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
@@ -63,7 +66,6 @@ const MARK_POLL_MS = 10;
  * the source, and `node` is its side as the leader of the standby.
  */
 export class PromotableStandby implements Promotable {
-  stragglerNotes: readonly string[] = [];
   readonly #context: Context;
   readonly #session: ReplicaSession;
   readonly #announcement: Announcement;
@@ -73,6 +75,7 @@ export class PromotableStandby implements Promotable {
   /** The revision at which the skipping ends. */
   #skippedTo: number | undefined;
   #hasMarked = false;
+  #stragglers: readonly Member[] = [];
   /** See `PromotionFacts`. Kept here too, in case it could not be stored. */
   #uncommittedEntries = 0;
 
@@ -207,10 +210,8 @@ export class PromotableStandby implements Promotable {
   }
 
   get resetOutcome(): ResetOutcome {
-    const {
-      watchReset: { outcome },
-      node,
-    } = this.#session;
+    const { watchReset, node } = this.#session;
+    const { outcome } = watchReset;
     const hasFailedEarlier = node.leader.skip.hasMissedJump && outcome.failure === undefined;
     return hasFailedEarlier ? { failure: 'an earlier process has logged the reason' } : outcome;
   }
@@ -433,10 +434,15 @@ export class PromotableStandby implements Promotable {
       if (!removed.aborted || signal.aborted) throw error;
     }
     const { cluster, clientPorts } = this.#session;
-    this.stragglerNotes = await makePromotionDurable(
+    this.#stragglers = await makePromotionDurable(
       { cluster, http: clientPorts.http, logger },
       running,
     );
+  }
+
+  stragglerProbes(): readonly MemberProbe[] {
+    const cluster = { ...this.#session.clientPorts, clusterId: this.standbyId };
+    return probesOf(this.#context, { ...cluster, members: this.#stragglers });
   }
 
   async removeLearner(timeoutMs: number, signal: AbortSignal): Promise<boolean> {

@@ -1,4 +1,5 @@
 import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
+import type { MemberProbe } from '../../clusters/serving.ts';
 import type { ClientStreams } from '../../download/database-sizes.ts';
 import type { SkipOptions, SkipPlan } from '../../server/promotion/skip-plan.ts';
 import type { PromotionRequest } from '../../server/promotion/types.ts';
@@ -72,8 +73,6 @@ export interface Promotable {
   readonly ending: Ending | undefined;
   /** True if a rehearsal's data was discarded while its clients may have been connected. */
   readonly followsRehearsal: boolean;
-  /** Warnings about the members that did not serve at the end of `transferLeadership`. */
-  readonly stragglerNotes?: readonly string[];
   /** Warnings about how that data was discarded. */
   readonly undoNotes?: readonly string[] | undefined;
   readonly resetOutcome: ResetOutcome;
@@ -134,6 +133,8 @@ export interface Promotable {
   ): Promise<SkipPlan | undefined>;
   /** Resolves once a real member leads, and the virtual members have been removed. */
   transferLeadership(signal: AbortSignal, hooks?: TransferHooks): Promise<void>;
+  /** For the members that were not known to serve at the end of `transferLeadership`. */
+  stragglerProbes(): readonly MemberProbe[];
   /** See `estimateLostRevisions`. */
   lostRevisions(): Promise<number>;
   /** Warns if the primary record is closed to clients. Never rejects. */

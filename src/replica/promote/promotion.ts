@@ -3,6 +3,7 @@ import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { formatCount } from '../../base/util/units.ts';
+import { findNotServing, type NotServing, waitLimitMs } from '../../clusters/serving.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import {
@@ -12,10 +13,11 @@ import {
   type SkipPlan,
 } from '../../server/promotion/skip-plan.ts';
 import { refuseOtherId } from '../../server/promotion/standby-id.ts';
-import type {
-  PromotionIssue,
-  PromotionRequest,
-  PromotionStatus,
+import {
+  type PromotionIssue,
+  type PromotionRequest,
+  type PromotionStatus,
+  withNotServing,
 } from '../../server/promotion/types.ts';
 import type { Phase } from '../../server/status/fields/phase.ts';
 import { describeProblem } from '../core/readiness.ts';
@@ -87,6 +89,7 @@ export class ReplicaPromotion implements Promotion {
   #standbyRevision = 0;
   readonly #extraWarnings: string[] = [];
   #leases: PromotedLeases | undefined;
+  #notServing: readonly NotServing[] = [];
   #learnerOutcome: string | undefined;
   #blockers: readonly PromotionIssue[] = [];
   #error: SyncerError | undefined;
@@ -182,12 +185,12 @@ export class ReplicaPromotion implements Promotion {
       ...(this.#seconds === undefined ? {} : { seconds: this.#seconds }),
       ...(this.#error && { error: { code: this.#error.code, message: this.#error.message } }),
     };
-    return this.#leases?.addTo(status) ?? status;
+    return withNotServing(this.#leases?.addTo(status) ?? status, this.#notServing);
   }
 
   get #warnings(): readonly PromotionIssue[] {
     const { written = 0, excess = 0 } = this.#skipPlan ?? {};
-    const { resetOutcome, undoNotes = [], stragglerNotes = [] } = this.#options.standby;
+    const { resetOutcome, undoNotes = [] } = this.#options.standby;
     const { jump, keepsHistory } = this.#resetPlan;
     const skipped = written + jump;
     const { rehearsal, dryRun } = this.request;
@@ -211,7 +214,6 @@ export class ReplicaPromotion implements Promotion {
         (this.#endsRehearsal
           ? "--keep-watches does not apply to a failover that ends a rehearsal, because the watches may have seen the test's writes"
           : "--keep-watches leaves the standby's watches open, and their clients may have seen lost writes: restart the standby's clients, API servers first"),
-      ...stragglerNotes,
       ...undoNotes,
       ...this.#extraWarnings,
     ];
@@ -273,6 +275,7 @@ export class ReplicaPromotion implements Promotion {
       }
       this.#step = 'ending replication';
       await this.#transferLeadership(isResumed, until);
+      await this.#awaitStragglers(until);
       await this.#countMissed();
       this.#extraWarnings.push(...(await standby.checkAnnouncement()));
       await this.#warnIfOvertaken();
@@ -307,6 +310,12 @@ export class ReplicaPromotion implements Promotion {
     const mayHaveGrace = isResumed || this.request.leaseGrace > 0;
     await standby.transferLeadership(signal, { beforeElection: mayHaveGrace ? begin : undefined });
     await begin({ clusterId: standby.standbyId });
+  }
+
+  async #awaitStragglers(signal: AbortSignal): Promise<void> {
+    const { standby, logger } = this.#options;
+    const limitMs = waitLimitMs(performance.now() - this.#startedMs, this.request.leaseGrace);
+    this.#notServing = await findNotServing(standby.stragglerProbes(), { limitMs, logger, signal });
   }
 
   /** A rehearsal takes the steps of a failover. So must any promotion that its clients could miss. */

@@ -1,11 +1,13 @@
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
 import { admitIn } from '../../base/errors/state-table.ts';
+import type { Member } from '../../base/model/changes.ts';
 import { keepingClusterId, STANDBY_AS_IT_IS, STANDBY_ONLY } from '../../base/model/commands.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { WOULD_FREE_QUOTA } from '../../clusters/free-quota.ts';
 import { remainingGrace, suggestGrace } from '../../clusters/inherited-leases/grace.ts';
+import { findNotServing, type NotServing, waitLimitMs } from '../../clusters/serving.ts';
 import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
@@ -17,9 +19,12 @@ import {
   planStandbyOnlySkip,
   type SkipEffect,
 } from '../../server/promotion/skip-plan.ts';
-import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
+import {
+  type PromotionRequest,
+  type PromotionStatus,
+  withNotServing,
+} from '../../server/promotion/types.ts';
 import { formatId } from '../../transport/peer-http.ts';
-import { warnOfStragglers } from '../adoption/stragglers.ts';
 import {
   hasPromotionMark,
   type StandbyOnlyMark,
@@ -33,7 +38,7 @@ import type { ReplicaPromotionStep } from '../core/steps.ts';
 import { isStandbyLog } from '../core/terms.ts';
 import { configuredStandbyPeers } from '../membership/locate-standby.ts';
 import { CONFIRM_MS } from '../membership/standby-members.ts';
-import { catchUpProgress } from '../peer/catching-up.ts';
+import { catchUpProgress, probesOf } from '../peer/catching-up.ts';
 import type { ClientPortsOptions } from '../peer/client-ports.ts';
 import { openPeerClient, type PeerClient, standbyPeerSettings } from '../peer/peer-client.ts';
 import { detectKubernetesOffline, warnIfClosed } from '../promote/primary-entry.ts';
@@ -104,6 +109,8 @@ export class ReplicaStandbyPromotion {
   #surprisedMs: number | undefined;
   #ledSinceMs: number | undefined;
   #leases: PromotedLeases | undefined;
+  #stragglers: readonly Member[] = [];
+  #notServing: readonly NotServing[] = [];
   #outcome: Partial<PromotionStatus> = {};
 
   /** Throws CONFIG_INVALID. */
@@ -145,7 +152,7 @@ export class ReplicaStandbyPromotion {
       destination_revision: 0,
       ...this.#outcome,
     };
-    return this.#leases?.addTo(status) ?? status;
+    return withNotServing(this.#leases?.addTo(status) ?? status, this.#notServing);
   }
 
   get skipEffect(): SkipEffect | undefined {
@@ -169,6 +176,7 @@ export class ReplicaStandbyPromotion {
       await repeatAfterSetbacks(() => this.#attempt(peers, signal), logger, signal);
       this.#beginGrace();
       await this.#checkPrimaryRecord(peers);
+      if (!this.#request.dryRun) await this.#complete(peers, signal);
       for (const text of (await this.#compaction) ?? []) this.#warnings.add(text);
       this.#step = 'done';
       if (this.#leases) await orAborted(this.#leases.done, signal);
@@ -240,6 +248,18 @@ export class ReplicaStandbyPromotion {
     const clientPorts = { members, http, peerTls };
     for (const text of await warnIfClosed(this.#context, clientPorts, roles, this.#isKubernetes))
       this.#warnings.add(text);
+  }
+
+  /** Sets the outcome, which tells the operator to switch clients. */
+  async #complete({ http, tls: peerTls }: PeerClient, signal: AbortSignal): Promise<void> {
+    const { logger } = this.#context;
+    const { clusterId } = required(this.#survey, "the standby's members").ports;
+    const probes = probesOf(this.#context, { clusterId, members: this.#stragglers, http, peerTls });
+    const limitMs = waitLimitMs(performance.now() - this.#startedMs, this.#request.leaseGrace);
+    this.#notServing = await findNotServing(probes, { limitMs, logger, signal });
+    const seconds = (performance.now() - this.#startedMs) / 1_000;
+    const promoted = { promoted_at: new Date().toISOString(), complete: false, seconds };
+    this.#outcome = { ...promoted, ...this.#outcome };
   }
 
   /** Asks over HTTP, because a raft stream would displace that of a working instance. */
@@ -423,12 +443,7 @@ export class ReplicaStandbyPromotion {
     if (this.#request.dryRun) return;
     const { logger } = this.#context;
     const termLimit = Number.POSITIVE_INFINITY;
-    const stragglers = await removeVirtualMembers(survey, { termLimit, successor, logger, signal });
-    for (const text of await warnOfStragglers(survey.ports, stragglers, logger))
-      this.#warnings.add(text);
-    const seconds = (performance.now() - this.#startedMs) / 1_000;
-    const promoted = { promoted_at: new Date().toISOString(), complete: false, seconds };
-    this.#outcome = { ...promoted, ...this.#outcome };
+    this.#stragglers = await removeVirtualMembers(survey, { termLimit, successor, logger, signal });
     const member = required(successor?.member ?? survey.responding[0], 'a responding member');
     this.#writes.dropExpired(performance.now());
     while (!this.#writes.isEmpty)

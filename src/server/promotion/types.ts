@@ -4,6 +4,7 @@ import type { PromotionStep } from '../../base/model/promotion-step.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { formatCount } from '../../base/util/units.ts';
 import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
+import { type NotServing, warnOfNotServing } from '../../clusters/serving.ts';
 import {
   BUMP_LIMIT_SECONDS,
   EXPLICIT_BUMP_LIMIT_SECONDS,
@@ -252,6 +253,8 @@ export interface PromotionStatus extends PromotionVerdict, LeaseReport {
   readonly destination: string;
   /** In replica mode, where `destination` has peer URLs: the standby's client URLs, if known. */
   readonly client_urls?: readonly string[] | undefined;
+  /** The members that served no reads when clients could switch, if there were any. */
+  readonly not_serving?: readonly NotServing[] | undefined;
   readonly source_answers: boolean;
   readonly source_silent_seconds?: number | undefined;
   readonly received: number;
@@ -349,6 +352,15 @@ export function optionFlags(request: PromotionRequest): string[] {
 export function withFlags(status: PromotionStatus, flags: readonly string[]): PromotionStatus {
   if (flags.length === 0 || status.promoted_before === true) return status;
   return { ...status, options: [...(status.options ?? []), ...flags] };
+}
+
+export function withNotServing(
+  status: PromotionStatus,
+  members: readonly NotServing[],
+): PromotionStatus {
+  if (members.length === 0) return status;
+  const warnings = [...status.warnings, ...members.map(warnOfNotServing)];
+  return { ...status, warnings, not_serving: members };
 }
 
 export function hasEnded({ step, error }: PromotionStatus): boolean {

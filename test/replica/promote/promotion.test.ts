@@ -1,3 +1,4 @@
+import type { MemberProbe } from '../../../src/clusters/serving.ts';
 import { IndexGap } from '../../../src/replica/core/index-gap.ts';
 // @module-tag ci
 
@@ -87,6 +88,7 @@ class CaughtUpStandby implements Promotable {
   standbyRevision = async () => this.revision;
 
   readonly prepareAnnouncement = async (): Promise<void> => undefined;
+  stragglerProbes = (): readonly MemberProbe[] => [];
   readonly checkAnnouncement = async (): Promise<readonly string[]> => [];
 
   async prepareFailback(): Promise<void> {
@@ -481,9 +483,13 @@ test("a failover's dry run counts the revisions to skip", async () => {
 });
 
 test('the report names a member that does not serve', async () => {
-  const text = 'member m3 was not serving';
-  const standby = Object.assign(new CaughtUpStandby(3), { stragglerNotes: [text] });
-  expect((await promote(standby)).warnings).toContainEqual({ text });
+  const member = { name: 'm3', client_urls: ['http://m3:2379'] };
+  const refuse = (): Promise<never> => Promise.reject(new Error('connection refused'));
+  const standby = new CaughtUpStandby(3);
+  standby.stragglerProbes = () => [{ member, ping: refuse, read: refuse, progress: refuse }];
+  const { not_serving, warnings } = await promote(standby);
+  expect(not_serving).toEqual([member]);
+  expect(warnings).toContainEqual({ text: expect.stringContaining('off http://m3:2379') });
 });
 
 test.each([

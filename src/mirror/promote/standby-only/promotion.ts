@@ -14,10 +14,15 @@ import { destinationCluster } from '../../../clusters/cluster.ts';
 import { freeQuota, WOULD_FREE_QUOTA } from '../../../clusters/free-quota.ts';
 import { remainingGrace } from '../../../clusters/inherited-leases/grace.ts';
 import { LeaseWatch } from '../../../clusters/inherited-leases/lease-watch.ts';
+import type { NotServing } from '../../../clusters/serving.ts';
 import type { Context } from '../../../config/context.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import type { Promotion } from '../../../server/promotion/queue.ts';
-import type { PromotionRequest, PromotionStatus } from '../../../server/promotion/types.ts';
+import {
+  type PromotionRequest,
+  type PromotionStatus,
+  withNotServing,
+} from '../../../server/promotion/types.ts';
 import { refuseForKubernetes } from '../../guards/refuse-kubernetes.ts';
 import { hasRevisions } from '../../guards/revisions.ts';
 import { newWriterName } from '../../guards/roll-call.ts';
@@ -33,6 +38,7 @@ import type { PromotionRevisions } from '../promotion-revisions.ts';
 import { raiseIndex } from '../raise-index.ts';
 import { PromotionReadiness } from '../readiness.ts';
 import { highestRevision, revisionTarget, shouldRaiseRevision } from '../revisions.ts';
+import { checkEndpoints } from '../serving-endpoints.ts';
 import { findAlarm } from '../standby-facts.ts';
 import { outcomeForClients } from '../verdict.ts';
 import { StepMeter } from '../step-meter.ts';
@@ -83,6 +89,7 @@ export class StandbyOnlyPromotion {
   #seconds: number | undefined;
   #sideWarnings: readonly string[] = [];
   #recordWarnings: PromotionStatus['warnings'] = [];
+  #notServing: readonly NotServing[] = [];
   #error: SyncerError | undefined;
 
   constructor(context: Context, request: PromotionRequest, options: StandbyOnlyOptions) {
@@ -115,7 +122,7 @@ export class StandbyOnlyPromotion {
         hindrances: [{ code: error.code, text: error.message }],
         warnings: [],
       };
-    return {
+    const status: PromotionStatus = {
       step: this.#step,
       progress: this.#meter.progress,
       dry_run: this.#request.dryRun,
@@ -147,6 +154,7 @@ export class StandbyOnlyPromotion {
       ...this.#watch?.report,
       error: error && { code: error.code, message: error.message },
     };
+    return withNotServing(status, this.#notServing);
   }
 
   /** Returns false if the promotion record may already exist. */
@@ -397,6 +405,7 @@ export class StandbyOnlyPromotion {
       if (data.knowsKeys) await revisions.rewriteKeys(opening.bumpTo);
     }
     await this.#raiseIndex(client, signal);
+    this.#notServing = await checkEndpoints(this.#context, client, signal);
     this.#enter('giving leases their own lifetimes');
     const restored = await data.restoreTtls(
       this.#sourceTtls,
