@@ -35,6 +35,11 @@ export function afterReset(before: number, jump: number): number {
   return before + Math.max(RESET_REVISIONS, jump);
 }
 
+/** The inverse of `afterReset`. */
+export function beforeReset(after: number, jump: number): number {
+  return after - afterReset(0, jump);
+}
+
 export interface SourceAlarms {
   /** The source's members, which may have raised a NOSPACE alarm. */
   readonly sourceMembers: readonly bigint[];

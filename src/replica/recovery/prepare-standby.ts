@@ -278,6 +278,7 @@ export class StandbyPreparation {
       sender: new SnapshotSender({ dir, http, from, headers, signal }, 'watch-reset'),
       clusterVersion: () => PEER_VERSION,
       plan: () => ({ jump, keepsHistory: this.#keepsHistory }),
+      signal,
     });
   }
 

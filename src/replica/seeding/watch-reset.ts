@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import { open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
@@ -14,8 +15,8 @@ import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { CANCELS_IDLE_WATCHES, type SkipEffect } from '../../server/promotion/skip-plan.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { isOwnLearner } from '../cluster/standby-cluster.ts';
-import { afterReset, skippingKey } from '../core/skip-revisions.ts';
-import { readMetricAfter } from '../peer/applied-metrics.ts';
+import { afterReset, beforeReset, skippingKey } from '../core/skip-revisions.ts';
+import { COMMITTED_METRIC, readMetricAfter } from '../peer/applied-metrics.ts';
 import {
   type ClientPort,
   ClientPorts,
@@ -50,6 +51,7 @@ export interface WatchResetOptions {
   readonly plan: () => ResetPlan;
   /** A revision that a rehearsal's clients may know. The snapshot's is above it. */
   readonly seenRevision?: (() => number | undefined) | undefined;
+  readonly signal: AbortSignal;
 }
 
 /** Empty until the snapshot has been attempted. */
@@ -95,6 +97,9 @@ export class WatchReset {
   #failure: string | undefined;
   #sparesIdleWatches = false;
   #revision: number | undefined;
+  /** The download that replaces another instance's snapshot. All members' transfers share it. */
+  #replacing: Promise<void> | undefined;
+  readonly #cleared = new AbortController();
 
   constructor(context: Context, options: WatchResetOptions) {
     this.#context = context;
@@ -160,6 +165,12 @@ export class WatchReset {
     members?: readonly Member[],
   ): Promise<void> {
     const { file, sender, clusterVersion } = this.#options;
+    if (!existsSync(file)) {
+      this.#replacing ??= this.#saveAgain(position.index).finally(() => {
+        this.#replacing = undefined;
+      });
+      await this.#replacing;
+    }
     await using snapshot = await SnapshotFile.open(file, 'known');
     const { membership, revision, compactRevision } = snapshot.meta;
     this.#sparesIdleWatches ||= compactRevision <= 0;
@@ -180,8 +191,27 @@ export class WatchReset {
   }
 
   async clear(): Promise<void> {
+    this.#cleared.abort();
     await rm(this.#options.file, { force: true });
     await this.#options.sender.clear();
+  }
+
+  /**
+   * Replaces a snapshot that was lost with the instance that saved it. A member that has applied the
+   * old log, and has not installed the snapshot, still has the same data. So the members get the
+   * same revision from either file.
+   */
+  async #saveAgain(resetIndex: number): Promise<void> {
+    const signal = AbortSignal.any([this.#options.signal, this.#cleared.signal]);
+    signal.throwIfAborted();
+    const index = beforeReset(resetIndex, this.#options.plan().jump);
+    this.#context.logger.info({ index }, 'saving the snapshot of the standby again');
+    using ports = new ClientPorts(this.#context, this.#options.clientPorts());
+    await tryEachPort(await ports.findResponding(), async (client, port) => {
+      const committed = (await port.metrics()).value(COMMITTED_METRIC) ?? 0;
+      if (committed >= resetIndex) throw hasInstalled(client);
+      await this.#save(client, index, signal, resetIndex);
+    });
   }
 
   /** A minority may never get through its backlog. Its counts are then unknown. */
@@ -219,7 +249,13 @@ export class WatchReset {
     }
   }
 
-  async #save(client: EtcdClient, index: number, signal: AbortSignal): Promise<void> {
+  /** Keeps the member's snapshot only if it includes entry `index`, and precedes `resetIndex`. */
+  async #save(
+    client: EtcdClient,
+    index: number,
+    signal: AbortSignal,
+    resetIndex = Number.POSITIVE_INFINITY,
+  ): Promise<void> {
     const { file, dir, seenRevision } = this.#options;
     const reserveBytes = seenRevision?.() ? REHEARSAL_RESERVE_BYTES : undefined;
     if (reserveBytes === undefined)
@@ -238,12 +274,19 @@ export class WatchReset {
         const text = `the snapshot of ${client.endpoint} is incomplete, or older than entry ${index}`;
         throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
       }
+      if (applied >= resetIndex) throw hasInstalled(client);
       const handle = await open(saved, 'r+');
       await handle.sync().finally(() => handle.close());
+      signal.throwIfAborted();
       await rename(saved, file);
       await syncDirectory(dirname(file));
     } finally {
       await rm(saved, { force: true });
     }
   }
+}
+
+function hasInstalled({ endpoint }: EtcdClient): SyncerError {
+  const text = `${endpoint} has installed the snapshot already, and no other member could supply the original`;
+  return new SyncerError('STANDBY_UNREACHABLE', text);
 }

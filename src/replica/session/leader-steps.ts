@@ -259,7 +259,7 @@ export class LeaderSteps {
     const { suppliesReset, suppliesStored, resetFailure } = this.#host.snapshots;
     if (suppliesReset || suppliesStored) return;
     if (resetFailure !== undefined) {
-      const text = `the standby members could not install the snapshot that cancels their watches (${resetFailure.message}): fix the cause and restart etcd-syncer to resume the promotion, or stop it and run \`etcd-syncer promote --accept-loss --standby-only\``;
+      const text = `the standby members could not install the snapshot that skips revisions or cancels watches (${resetFailure.message}): fix the cause and restart etcd-syncer to resume the promotion, or stop every instance and run \`etcd-syncer promote --accept-loss --standby-only\``;
       throw new SyncerError('PROMOTE_INCONSISTENT', text);
     }
     if (voters.filter(({ state }) => state === 'behind').length < voters.length / 2) return;

@@ -51,6 +51,7 @@ export function createSeedingParts(context: RunContext, options: SeedingOptions)
       clusterVersion,
       seenRevision: options.seenRevision,
       plan: options.plan,
+      signal,
     }),
   };
 }

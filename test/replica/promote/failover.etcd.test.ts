@@ -1,10 +1,11 @@
 // @module-tag nightly
 
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Etcd3, type IOptions } from 'etcd3';
 import { expect, test } from 'vitest';
+import { required } from '../../../src/base/util/required.ts';
 import { binariesFor } from '../../kit/binaries.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
 import { backdateOutage } from '../../kit/outage.ts';
@@ -18,6 +19,12 @@ import { HaInstances } from '../kit/ha-instances.ts';
 
 const programs = await binariesFor('3.5');
 
+async function enableAuth({ source }: ReplicaPair): Promise<void> {
+  for (const command of ['user add root:secret', 'auth enable'])
+    await source.etcdctl(command.split(' '));
+  source.ctlFlags = ['--user=root:secret'];
+}
+
 async function startReplicating(
   size: number,
   { version = '3.5', hasAuth = false } = {},
@@ -28,11 +35,7 @@ async function startReplicating(
     sourceFlags: ['--bcrypt-cost=4'],
     syncerArgs: hasAuth ? ['--source-user=root:secret'] : [],
   });
-  if (hasAuth) {
-    for (const command of ['user add root:secret', 'auth enable'])
-      await pair.source.etcdctl(command.split(' '));
-    pair.source.ctlFlags = ['--user=root:secret'];
-  }
+  if (hasAuth) await enableAuth(pair);
   const granted = await pair.source.etcdctl(['lease', 'grant', '600']);
   const lease = /lease (\w+) granted/.exec(granted)?.[1];
   await pair.source.etcdctl(['put', 'a', '1', `--lease=${lease}`]);
@@ -89,6 +92,10 @@ async function expectServing(pair: ReplicaPair): Promise<void> {
   await until(async () => (await list()).length === pair.members.length, 'the removals');
   const listed = await list();
   for (const { clientUrl } of pair.members) expect(listed.join()).toContain(clientUrl);
+  await untilEqualHashes(pair);
+}
+
+async function untilEqualHashes(pair: ReplicaPair): Promise<void> {
   await until(async () => {
     const hashes = await Promise.all(pair.members.map(({ clientUrl }) => pair.hashOf(clientUrl)));
     return new Set(hashes.map(hash => JSON.stringify(hash))).size === 1;
@@ -277,23 +284,28 @@ test('the report names the idle watches that a skip cancels despite --skip-compa
   await watches.cancelled();
 });
 
+async function loseBusySourceUnderHa(ha: HaInstances): Promise<void> {
+  const { pair, instances } = ha;
+  await ha.settle();
+  await pair.source.etcdctl(['put', 'a', '1']);
+  await pair.untilEqual();
+  await Promise.all([
+    ...instances.map(each => each.kill()),
+    pair.source.members[0]?.stop('SIGKILL'),
+  ]);
+  for (const instance of instances) {
+    backdateOutage(instance.dataDir, 3_600);
+    ha.start(instance);
+  }
+  for (const instance of instances) await instance.until(status => status.ha !== undefined);
+}
+
 test.each([false, true])(
   '--ha skips an hour of a busy source (takeover: %s)',
   async isTakenOver => {
     await using ha = await HaInstances.create({ programs, size: 3 });
     const { pair, instances } = ha;
-    await ha.settle();
-    await pair.source.etcdctl(['put', 'a', '1']);
-    await pair.untilEqual();
-    await Promise.all([
-      ...instances.map(each => each.kill()),
-      pair.source.members[0]?.stop('SIGKILL'),
-    ]);
-    for (const instance of instances) {
-      backdateOutage(instance.dataDir, 3_600);
-      ha.start(instance);
-    }
-    for (const instance of instances) await instance.until(status => status.ha !== undefined);
+    await loseBusySourceUnderHa(ha);
     const promoting = ha.run(instances[0], ['promote', '--accept-loss']);
     if (isTakenOver) {
       const findActive = () =>
@@ -306,6 +318,89 @@ test.each([false, true])(
     await promoting;
   },
 );
+
+/** Starts a failover, and kills its instance once this many members have the snapshot. Returns the other. */
+async function loseUploader(
+  ha: HaInstances,
+  installed: number,
+  flags: string[] = [],
+): Promise<Syncer> {
+  const { pair, instances } = ha;
+  await loseBusySourceUnderHa(ha);
+  await using _first = new Program([
+    'promote',
+    '--accept-loss',
+    ...flags,
+    ...ha.operatorArgs(instances[0]),
+  ]);
+  const isActive = ({ output }: Syncer): boolean => output.includes('skipping revisions that');
+  await until(() => instances.some(isActive), 'the skip');
+  const active = required(instances.find(isActive), 'the active instance');
+  // A folder in the place of the patch delays the upload.
+  const patch = join(active.dataDir, 'snapshot', 'receiving-watch-reset.db');
+  mkdirSync(patch);
+  await until(() => active.output.includes('could not send snapshot'), 'the upload');
+  const stopped = installed > 0 ? pair.members.slice(installed) : [];
+  for (const member of stopped) member.signal('SIGSTOP');
+  if (installed > 0) {
+    rmdirSync(patch);
+    const read = () => pair.ctl(['get', 'a', '--consistency=s', '-w=json']);
+    await until(async () => JSON.parse(await read()).header.revision > 7_200_000, 'the snapshot');
+  }
+  // With an older record, the other instance would repeat the whole step instead.
+  const other = active === instances[0] ? instances[1] : instances[0];
+  const record = join(other.dataDir, 'standby.json');
+  await until(() => readFileSync(record, 'utf8').includes('resetIndex'), 'the shared record');
+  await active.kill();
+  for (const member of stopped) member.signal('SIGCONT');
+  return other;
+}
+
+test.each([
+  { installed: 0, flags: [] },
+  { installed: 1, flags: [] },
+  { installed: 1, flags: ['--skip-compaction'] },
+])(
+  '--ha finishes an upload that reached $installed members: $flags',
+  async ({ installed, flags }) => {
+    await using ha = await HaInstances.create({ programs, size: 3 });
+    const { pair } = ha;
+    // The snapshot must not fit into the socket buffers of a stopped member.
+    for (let i = 0; i < 10; i += 1) {
+      const body = JSON.stringify({ key: btoa(`large${i}`), value: btoa('x'.repeat(1e6)) });
+      await fetch(`${pair.source.endpoints[0]}/v3/kv/put`, { method: 'POST', body });
+    }
+    const successor = await loseUploader(ha, installed, flags);
+    const repeated = await ha.run(successor, ['promote', '--accept-loss', ...flags]);
+    expect(repeated.code, repeated.output + ha.logs).toBe(0);
+    expect(successor.output).toContain('saving the snapshot of the standby again');
+    expect(await pair.ctl(['put', 'b', '2'])).toBe('OK\n');
+    expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+    await untilEqualHashes(pair);
+  },
+);
+
+test('--ha names the command that finishes an upload if the successor cannot log in', async () => {
+  await using ha = await HaInstances.create({
+    programs,
+    sourceFlags: ['--bcrypt-cost=4'],
+    syncerArgs: ['--source-user=root:secret'],
+  });
+  const { pair } = ha;
+  await enableAuth(pair);
+  const successor = await loseUploader(ha, 0);
+  const { output } = await ha.run(successor, ['promote', '--accept-loss']);
+  expect(output, ha.logs).toContain(
+    'stop every instance and run `etcd-syncer promote --accept-loss --standby-only',
+  );
+  await successor.kill();
+  await using command = new Program([
+    ...['promote', '--accept-loss', '--standby-only', '--mode=replica', '--dest-user=root:secret'],
+    ...['--bump-revision=7200000', `--standby-peers=${pair.members[0]?.peerUrl}`],
+  ]);
+  expect(await command.exited(), command.stderr).toBe(0);
+  expect(await revisionOf(pair)).toBeGreaterThan(7_200_000);
+});
 
 test('--standby-only announces its snapshot in a dry run, and logs in to save it', async () => {
   await using pair = await startReplicating(3, { hasAuth: true });

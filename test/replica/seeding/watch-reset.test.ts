@@ -48,6 +48,7 @@ test.each([
     sender: {} as SnapshotSender,
     clusterVersion: () => '3.5.0',
     plan: () => ({ jump: 0, keepsHistory: false }),
+    signal: new AbortController().signal,
   });
   expect(await reset.prepare(7, new AbortController().signal)).toBe(false);
   expect(lines[0]).toMatchObject({ member: 'a', reason: expect.stringContaining(reason) });
