@@ -12,6 +12,7 @@ import type { Context } from '../../config/context.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { WATCHERS_METRIC } from '../../etcd/client/member-metrics.ts';
 import { CANCELS_IDLE_WATCHES, type SkipEffect } from '../../server/promotion/skip-plan.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { isOwnLearner } from '../cluster/standby-cluster.ts';
@@ -32,7 +33,6 @@ const STALLED_MS = 10_000;
 const REHEARSAL_RESERVE_BYTES = 8 * 1024 ** 2;
 /** How long to wait for the other members once a majority has applied the log. */
 const STRAGGLER_MS = 10_000;
-const WATCHERS_METRIC = 'etcd_debugging_mvcc_watcher_total';
 
 /** See `PromotionRecord`. */
 export interface ResetPlan {
