@@ -11,13 +11,14 @@ import { formatCount } from '../../base/util/units.ts';
 import type { Context } from '../../config/context.ts';
 import { saveSnapshot } from '../../download/save-snapshot.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
+import { COMMITTED_METRIC } from '../../etcd/client/catch-up.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { WATCHERS_METRIC } from '../../etcd/client/member-metrics.ts';
 import { CANCELS_IDLE_WATCHES, type SkipEffect } from '../../server/promotion/skip-plan.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { isOwnLearner } from '../cluster/standby-cluster.ts';
 import { afterReset, beforeReset, skippingKey } from '../core/skip-revisions.ts';
-import { COMMITTED_METRIC, readMetricAfter } from '../peer/applied-metrics.ts';
+import { readMetricAfter } from '../peer/applied-metrics.ts';
 import {
   type ClientPort,
   ClientPorts,
