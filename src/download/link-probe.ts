@@ -7,6 +7,12 @@ const WINDOW_BYTES = 8 * 1024 * 1024;
 const MIN_WINDOW_BYTES = 128 * 1024;
 /** The time that it takes to start another transfer, and the least that it must save. */
 const RESTART_SECONDS = 1;
+/**
+ * Gzip would slow a member down much more than whatever keeps it busy for a while. So a transfer must
+ * stay slow for this share of the time that gzip would take, up to the maximum.
+ */
+const SLOW_SHARE = 0.1;
+const MAX_SLOW_SECONDS = 30;
 /** Gzip is dropped after this many in a row, which a single pause cannot cause. */
 const SLOW_GZIP_MEASUREMENTS = 3;
 
@@ -21,7 +27,8 @@ export class LinkProbe {
   readonly #window = new RateWindow();
   readonly #isLocal: () => boolean;
   readonly #gzipRate: number;
-  #wasSlow = false;
+  /** When the first of the present run of slow measurements ended, on the window's clock. */
+  #slowSinceSeconds: number | undefined;
 
   /**
    * @param isLocal true if the member is at this site, where a slow transfer means a busy member
@@ -45,16 +52,25 @@ export class LinkProbe {
   add(chunk: Uint8Array, waitedMs: number, totalBytes: number): Choice | undefined {
     this.#sample.add(chunk);
     if (!this.#window.add(chunk.length, waitedMs)) return undefined;
-    const pays = (ratio: number): boolean => {
-      const rate = Math.min(this.#gzipRate, this.rate * gzipSpeedup(this.rate, ratio));
-      return this.#window.isOvertakenAt(rate, totalBytes);
-    };
+    const gzipRate = this.#fasterGzipRate(totalBytes);
+    if (gzipRate === undefined) {
+      this.#slowSinceSeconds = undefined;
+      return 'plain';
+    }
+    // The first slow measurement does not count, since it may be one pause of any length.
+    this.#slowSinceSeconds ??= this.#window.totalSeconds;
+    const neededSeconds = Math.min(MAX_SLOW_SECONDS, (SLOW_SHARE * totalBytes) / gzipRate);
+    return this.#window.totalSeconds - this.#slowSinceSeconds > neededSeconds ? 'gzip' : undefined;
+  }
+
+  /** The rate to expect in gzip, or undefined if that does not pay for a restart. */
+  #fasterGzipRate(totalBytes: number): number | undefined {
+    const rateAt = (ratio: number): number =>
+      Math.min(this.#gzipRate, this.rate * gzipSpeedup(this.rate, ratio));
     // The sample is compressed only if the best case would pay.
-    const wasSlow = this.#wasSlow;
-    this.#wasSlow = pays(0) && !this.#isLocal() && pays(this.#sample.ratio());
-    // One slow measurement may be a pause of a busy member, which gzip would slow down much more.
-    if (this.#wasSlow) return wasSlow ? 'gzip' : undefined;
-    return 'plain';
+    if (!this.#window.isOvertakenAt(rateAt(0), totalBytes) || this.#isLocal()) return undefined;
+    const rate = rateAt(this.#sample.ratio());
+    return this.#window.isOvertakenAt(rate, totalBytes) ? rate : undefined;
   }
 }
 
@@ -85,6 +101,8 @@ export class GzipProbe {
 
 class RateWindow {
   rate = 0;
+  /** All the time spent waiting so far. */
+  totalSeconds = 0;
   #receivedBytes = 0;
   #bytes = 0;
   #waitedMs = 0;
@@ -94,6 +112,7 @@ class RateWindow {
     this.#receivedBytes += bytes;
     this.#bytes += bytes;
     this.#waitedMs += waitedMs;
+    this.totalSeconds += waitedMs / 1_000;
     const hasWaited = this.#waitedMs >= WINDOW_MS && this.#bytes >= MIN_WINDOW_BYTES;
     if (!hasWaited && this.#bytes < WINDOW_BYTES) return false;
     this.rate = (1_000 * this.#bytes) / Math.max(1, this.#waitedMs);

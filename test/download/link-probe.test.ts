@@ -43,3 +43,10 @@ test('a pause of the member is no reason for gzip', () => {
   const waits = [0, 0, 0, 0, 2_000, ...Array(300).fill(0.1)];
   expect(waits.flatMap(waitedMs => probe.add(json, waitedMs, 100e6) ?? [])).toEqual(['plain']);
 });
+
+test('a member that is busy for three seconds of a large transfer is no reason for gzip', () => {
+  const probe = new LinkProbe();
+  const waits = [...Array(750).fill(4), ...Array(600).fill(0.5)];
+  expect(waits.map(waitedMs => probe.add(json, waitedMs, 1e9))).not.toContain('gzip');
+  expect(firstChoice(json, 20, 1e9, new LinkProbe())).toBe('gzip');
+});
