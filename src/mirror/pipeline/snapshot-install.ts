@@ -85,7 +85,8 @@ export class SnapshotInstall {
       const store = await state.openGeneration(snapshot.position.index);
       try {
         const isLoaded = store.meta.position.index === snapshot.position.index;
-        if (!isLoaded && writer.isBlank) await this.#seedWhileLoading(snapshot, store);
+        if (!isLoaded && writer.isBlank)
+          await store.bulkLoad(() => this.#seedWhileLoading(snapshot, store));
         else {
           if (!isLoaded) await this.#load(snapshot, store);
           await this.#seed(snapshot, store);

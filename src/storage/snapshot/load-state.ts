@@ -58,16 +58,18 @@ export async function loadState(
   options: LoadOptions,
 ): Promise<void> {
   const { onProgress, signal } = options;
-  await loadLeases(snapshot, store, signal);
-  let rows = 0;
-  let transactions = 0;
-  for await (const batch of loadRows(snapshot, store, signal)) {
-    rows += batch.length;
-    onProgress(rows);
-    transactions += 1;
-    if (transactions % TXNS_PER_REMAP === 0) await store.releaseMapped();
-  }
-  await finishLoad(snapshot, store, options);
+  await store.bulkLoad(async () => {
+    await loadLeases(snapshot, store, signal);
+    let rows = 0;
+    let transactions = 0;
+    for await (const batch of loadRows(snapshot, store, signal)) {
+      rows += batch.length;
+      onProgress(rows);
+      transactions += 1;
+      if (transactions % TXNS_PER_REMAP === 0) await store.releaseMapped();
+    }
+    await finishLoad(snapshot, store, options);
+  });
 }
 
 /** The first step of `loadState`. */
@@ -171,7 +173,6 @@ export async function finishLoad(
     },
     () => undefined,
   );
-  await store.flushed();
 }
 
 /**

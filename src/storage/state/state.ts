@@ -19,6 +19,7 @@ import {
   type Tables,
 } from './state-tables.ts';
 import { type Meta, Store } from './store.ts';
+import { isUnsynced } from './unsynced-mark.ts';
 
 /*
  * The "state": the local copy of the source's data, for any kind of source. An entry is "resolved"
@@ -257,7 +258,7 @@ export class State extends TableReader {
       const text = `cannot load the snapshot at index ${index}: the state that started from it is already at index ${this.confirmed.index}`;
       throw new SyncerError('INTERNAL', text);
     }
-    await this.#generations.removeOthers(index);
+    await this.#generations.removeOthers(isUnsynced(dir) ? undefined : index);
     const store = await Store.open(dir, this.#clusterId, this.#kind);
     if (store.meta.position.index === index || store.isEmpty) return store;
     // Discard an interrupted load. It may come from a different file, since two etcd 3.4 snapshots

@@ -1,4 +1,4 @@
-import { mkdir, stat } from 'node:fs/promises';
+import { mkdir, open as openHandle, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Database, type DatabaseOptions, open, type RootDatabase } from 'lmdb';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
@@ -7,6 +7,7 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { AlarmState, AuthState, MembershipState } from '../../base/model/changes.ts';
 import { NEW_MEMBERSHIP } from '../../base/model/membership.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
+import { withTask } from '../../base/tasks.ts';
 import {
   decodeAlarms,
   decodeAuth,
@@ -27,6 +28,7 @@ import {
   type TableWrite,
 } from './redo.ts';
 import { checkStateFile, recordStateSize } from './state-file.ts';
+import { markSynced, markUnsynced } from './unsynced-mark.ts';
 import { commitError, writeError } from './write-error.ts';
 
 const FORMAT_VERSION = 1;
@@ -79,6 +81,7 @@ export class Store {
   #committedMeta: Meta;
   #failure: SyncerError | undefined;
   #copying: Promise<void> | undefined;
+  #isBulkLoading = false;
   /** The transaction in flight, or the last one. */
   #writing: Promise<void> = Promise.resolve();
 
@@ -125,8 +128,7 @@ export class Store {
       if (await store.#redo()) store.#committedMeta = await readMeta(meta, clusterId, kind, dir);
       // After SIGKILL, lmdb shows transactions that were committed but not flushed, which a reboot
       // would lose (`mdb_pick_meta`). They must be on disk before a caller relies on the position.
-      // lmdb flushes only after a transaction, so write one.
-      await store.#transaction(() => meta.putSync('opened', new Date().toISOString()));
+      await store.#startFlush();
       if (kind === 'watch') await store.#convertToRevisions(clusterId);
       await store.flushed();
       await recordStateSize(dir);
@@ -247,6 +249,34 @@ export class Store {
   }
 
   /**
+   * Runs `fill`, which writes a new store, and syncs once at the end. Keys that arrive in no order
+   * change the same pages in many transactions, and syncing each of them doubles the time. If this
+   * does not finish, the store stays marked as unsynced. The caller must have exclusive use of it.
+   */
+  async bulkLoad(fill: () => Promise<void>): Promise<void> {
+    // Opened first, so that it gets the error of any page that the kernel fails to write meanwhile.
+    await using file = await openHandle(join(this.#dir, 'data.mdb'), 'r+').catch(throwWriteError);
+    await markUnsynced(this.#dir).catch(throwWriteError);
+    this.#isBulkLoading = true;
+    await this.releaseMapped();
+    await fill();
+    await withTask('waiting for the disk to store the state', () =>
+      file.sync().catch(throwWriteError),
+    );
+    this.#isBulkLoading = false;
+    await this.releaseMapped();
+    // lmdb's record of the last flushed transaction is still from before the load.
+    await this.#startFlush();
+    await this.flushed();
+    await markSynced(this.#dir).catch(throwWriteError);
+  }
+
+  /** lmdb flushes only after a transaction, so this writes one. */
+  async #startFlush(): Promise<void> {
+    await this.#transaction(() => this.#metaTable.putSync('opened', new Date().toISOString()));
+  }
+
+  /**
    * Writes part of a snapshot that is being loaded. The metadata and the position follow in the
    * final `commit`. Throws STATE_WRITE on failure, after which the store rejects all writes.
    */
@@ -327,7 +357,7 @@ export class Store {
     await this.flushed();
     try {
       await this.#env.close();
-      const { env, meta } = openFile(this.#dir);
+      const { env, meta } = openFile(this.#dir, { noSync: this.#isBulkLoading });
       this.#env = env;
       this.#metaTable = meta;
       this.key.setDatabase(openTable(env, 'key'));
@@ -360,13 +390,17 @@ export class Store {
   }
 }
 
+function throwWriteError(error: unknown): never {
+  throw writeError(error);
+}
+
 interface OpenFile {
   readonly env: RootDatabase<Buffer, Buffer>;
   readonly meta: Database<string, string>;
 }
 
 /** Throws STATE_DAMAGED if lmdb cannot open the file. */
-function openFile(dir: string): OpenFile {
+function openFile(dir: string, { noSync } = { noSync: false }): OpenFile {
   try {
     const env = open<Buffer, Buffer>({
       path: dir,
@@ -374,6 +408,7 @@ function openFile(dir: string): OpenFile {
       keyEncoding: 'binary',
       maxDbs: 8,
       mapSize: MAP_BYTES,
+      noSync,
       separateFlushed: true,
       // Pages that are adjacent in the tree are not adjacent in the file. If the file exceeds the
       // memory limit, read-ahead on each page fault evicts the pages that are needed next.

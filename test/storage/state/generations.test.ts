@@ -173,3 +173,32 @@ test('discards the data of an interrupted load when the next one starts', async 
   await complete.close();
   await state.close();
 });
+
+test('discards a bulk load that was not synced, without opening its file', async () => {
+  const dir = folder();
+  const state = await State.open(dir, 5n);
+  const store = await load(state, 20, true);
+  await expect(store.bulkLoad(() => Promise.reject(new Error('cut')))).rejects.toThrow('cut');
+  await store.close();
+  writeFileSync(join(dir, '20', 'data.mdb'), 'what a power failure has left');
+
+  await using again = await state.openGeneration(20);
+  expect(again.isEmpty).toBe(true);
+  await state.close();
+});
+
+test('keeps a finished bulk load, even if lmdb trusts only what it has flushed', async () => {
+  const state = await State.open(folder(), 5n);
+  const store = await state.openGeneration(20);
+  await store.bulkLoad(async () => {
+    for (const value of ['a', 'b', 'c'])
+      await store.load(() => store.key.put(KEY, Buffer.from(value)));
+    await store.commit({ ...store.meta, position: { index: 20, term: 2 } }, () => undefined);
+  });
+  await store.close();
+
+  vi.stubEnv('LMDB_RESTORE', 'safe');
+  await using again = await state.openGeneration(20).finally(vi.unstubAllEnvs);
+  expect([again.meta.position.index, String(again.key.get(KEY))]).toEqual([20, 'c']);
+  await state.close();
+});

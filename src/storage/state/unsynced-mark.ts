@@ -1,0 +1,24 @@
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { replaceFile, syncDirectory } from '../../base/util/files.ts';
+
+/*
+ * An empty file that marks a store while lmdb writes it without syncing. A power failure can leave
+ * any mixture of old and new pages in such a store, so it must be deleted without being opened.
+ */
+
+const MARK = 'UNSYNCED';
+
+export function isUnsynced(dir: string): boolean {
+  return existsSync(join(dir, MARK));
+}
+
+export async function markUnsynced(dir: string): Promise<void> {
+  await replaceFile(join(dir, MARK), '');
+}
+
+export async function markSynced(dir: string): Promise<void> {
+  await rm(join(dir, MARK));
+  await syncDirectory(dir);
+}
