@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { admitIn } from '../../base/errors/state-table.ts';
+import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import { WAIT_SECONDS } from '../../mirror/check/check.ts';
@@ -115,6 +116,7 @@ export function checkCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & CheckFlags) => {
+      limitHeapGrowth();
       const config = await loadKeyConfig(options);
       const { report, repair } = await check(config, options);
       process.stdout.write(

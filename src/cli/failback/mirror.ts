@@ -2,6 +2,7 @@ import { resolve } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { withTask } from '../../base/tasks.ts';
 import { restoreOwnership } from '../../base/util/files.ts';
+import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { printable } from '../../base/util/printable.ts';
 import { contextOf } from '../../config/context.ts';
 import type { LoadedConfig } from '../../config/load.ts';
@@ -47,6 +48,7 @@ export async function failBackMirror(
     throw new SyncerError('FAILBACK_REFUSED', 'nothing can be replicated back to ZooKeeper');
   requireEndpoints('source', loaded.config);
   requireEndpoints('dest', loaded.config);
+  limitHeapGrowth();
   const config = await completeConfig(loaded.config);
   const context = contextOf(config, stderrLogger(config));
   if (flags.abort === true) {
