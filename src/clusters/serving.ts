@@ -25,6 +25,8 @@ export interface MemberProbe {
   readonly member: NotServing;
   /** A request that a member answers even while it loads its data. */
   readonly ping: () => Promise<unknown>;
+  /** True if the ping must first connect and log in, which takes several round trips. */
+  readonly isUnconnected?: boolean;
   /** A linearizable read. */
   readonly read: () => Promise<unknown>;
   readonly progress: ProgressSampler;
@@ -65,10 +67,10 @@ export async function findNotServing(
 }
 
 async function awaitRead(
-  { member, ping, read, progress }: MemberProbe,
+  { member, ping, isUnconnected, read, progress }: MemberProbe,
   signal: AbortSignal,
 ): Promise<void> {
-  await orAborted(ping(), withTimeout(signal, PING_TIMEOUT_MS));
+  await orAborted(ping(), withTimeout(signal, isUnconnected ? STALLED_MS : PING_TIMEOUT_MS));
   using _ = startTask(`waiting for member ${member.name} to catch up with the majority`);
   let lastError: unknown;
   await whileAdvancing({ progress, stallMs: STALLED_MS, signal }, async until => {

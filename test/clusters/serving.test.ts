@@ -11,6 +11,7 @@ test.each<[string, Partial<MemberProbe>, number, boolean]>([
   ['loads its data', {}, 40_000, true],
   ['is down', { ping: refuse }, 0, false],
   ['is frozen', { ping: hang }, 500, false],
+  ['may still be connecting', { ping: hang, isUnconnected: true }, 2_000, false],
   ['makes no progress', { progress: () => undefined }, 2_000, false],
   ['never finishes loading', { read: hang }, 60_000, false],
 ])('the wait for a member that %s', async (_, behavior, waitMs, serves) => {

@@ -28,6 +28,7 @@ function probeOf(client: EtcdClient, checkpointPrefix: string): MemberProbe {
   return {
     member: { name: endpoint, client_urls: [endpoint] },
     ping: () => client.memberList({ linearizable: false }),
+    isUnconnected: true,
     read: () => readHeader(client, utf8ToByteString(checkpointPrefix)),
     progress: async () => {
       await meter.sampleAt(client);
