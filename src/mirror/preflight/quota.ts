@@ -38,7 +38,12 @@ export function evaluateQuota(source: Sizes, destination: Sizes, hasAllKeys: boo
   // etcd does not report the size of a prefix.
   if (used > quota && !hasAllKeys)
     return warning(QUOTA_CHECK, 'DEST_NOSPACE', `${text}: check that the replicated keys fit`);
-  if (used > quota) return failed(QUOTA_CHECK, 'DEST_NOSPACE', `${text}: ${RAISE}`);
+  if (used > quota)
+    return failed(
+      QUOTA_CHECK,
+      'DEST_NOSPACE',
+      `${text}: ${RAISE}, or compact the source if much of that is history`,
+    );
   if (hasAllKeys && quota < (lowestQuota(source) ?? 0))
     return warning(QUOTA_CHECK, 'DEST_NOSPACE', `${text} but may outgrow it: ${RAISE}`);
   return ok(QUOTA_CHECK, text);
