@@ -12,6 +12,8 @@ import { requestHash } from '../peer/hash-request.ts';
  * background, and have the hash only when they finish.
  */
 const AFTER_COMPACTION_MS = [10_000, 40_000, 160_000];
+/** Far below the speed of a busy member: see `#dueMs`. */
+const COMPACTED_BYTES_PER_MS = 2_000;
 const POLL_MS = 1_000;
 /** How long to wait for the remaining members once a majority has responded, since one may hang. */
 const STRAGGLER_MS = 3_000;
@@ -37,6 +39,7 @@ export interface HashCheckerOptions {
   readonly standby: HashedCluster;
   /** True if a standby member follows the source's log. Until it is seeded, it may have other data. */
   readonly isFollowing: (member: bigint) => boolean;
+  readonly databaseBytes: () => number;
   /** Interval between full comparisons; 0 to compare only after compactions. */
   readonly intervalSeconds: number;
   readonly logger: Logger;
@@ -251,12 +254,21 @@ export class HashChecker {
    */
   async #compareDueCompaction(members: readonly Member[]): Promise<void> {
     const [compaction] = this.#compactions;
-    const [waitMs = 0, ...waitsMs] = compaction?.waitsMs ?? [];
-    if (compaction === undefined || performance.now() < compaction.atMs + waitMs) return;
+    if (compaction === undefined || performance.now() < this.#dueMs(compaction)) return;
     this.#compactions.shift();
+    const waitsMs = compaction.waitsMs.slice(1);
     const isDone = await this.#compareCompacted(members, compaction.revision);
     if (isDone || waitsMs.length === 0 || this.#compactions.length > 0) return;
     this.#compactions.push({ ...compaction, waitsMs });
+  }
+
+  /**
+   * A member that is asked for the hash of its latest compaction before it has finished reads all its
+   * keys, and applies no writes meanwhile. For an earlier compaction, it only looks in its cache.
+   */
+  #dueMs({ revision, atMs, waitsMs: [waitMs = 0] }: Compaction): number {
+    const isLatest = revision >= this.#lastCompaction.revision;
+    return atMs + waitMs + (isLatest ? this.#options.databaseBytes() / COMPACTED_BYTES_PER_MS : 0);
   }
 
   /** Returns false if no standby member has cached the hash. */

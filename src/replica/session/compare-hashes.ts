@@ -6,6 +6,7 @@ import type { SourceLink } from '../../learner/node/source-link.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { StandbyCluster } from '../cluster/standby-cluster.ts';
 import { HashChecker } from '../readiness/hash-checker.ts';
+import type { Readiness } from '../readiness/readiness.ts';
 import { markStandbyDiverged } from '../records/end-markers.ts';
 import type { StandbyNode } from './standby-node.ts';
 
@@ -18,6 +19,7 @@ interface Session {
   };
   readonly link: SourceLink;
   readonly node: StandbyNode;
+  readonly readiness: Readiness;
   readonly cluster: StandbyCluster;
 }
 
@@ -44,6 +46,7 @@ export function compareHashes(
     },
     standby: { clusterId: cluster.clusterId, http, members: () => session.cluster.real },
     isFollowing: member => session.node.leader.isFollowing(member),
+    databaseBytes: () => session.readiness.figures.databaseBytes ?? 0,
     intervalSeconds: config.checkInterval,
     logger,
     report: error => errors.report(error),

@@ -2,6 +2,7 @@ import { pino } from 'pino';
 import { expect, test, vi } from 'vitest';
 import { HashChecker, type HashedCluster } from '../../../src/replica/readiness/hash-checker.ts';
 import type { PeerHttp } from '../../../src/transport/peer-http.ts';
+import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
 
 /** The members' IDs are their positions, starting at 0. */
@@ -28,6 +29,7 @@ test('a member that is not seeded yet is not compared, but its revision counts',
     source: clusterOf({ hash: 1, revision: 5 }),
     standby: clusterOf({ hash: 1, revision: 5 }, { hash: 2, revision: 9 }),
     isFollowing: member => member === 0n,
+    databaseBytes: () => 0,
     intervalSeconds: 0.001,
     logger: pino({ enabled: false }),
     report: vi.fn(),
@@ -52,6 +54,7 @@ test.each([
     source: clusterOf(),
     standby,
     isFollowing: () => true,
+    databaseBytes: () => 0,
     intervalSeconds: 0,
     logger: pino({ enabled: false }),
     report: vi.fn(),
@@ -60,4 +63,34 @@ test.each([
   });
   expect(await checker.findDisagreement(standby.members(), async () => undefined)).toBe(expected);
   expect(String(get.mock.lastCall?.[2])).toBe('{"revision":9}');
+});
+
+test('the members of a large cluster are not asked for a hash while they may be compacting', async () => {
+  useFakeClock();
+  const stop = new AbortController();
+  const standby = clusterOf({ hash: 1, revision: 9 });
+  const get = vi.spyOn(standby.http, 'get');
+  const asked = () => get.mock.calls.map(([, , body]) => JSON.parse(String(body)).revision);
+  const checker = new HashChecker({
+    source: clusterOf({ hash: 1, revision: 9 }),
+    standby,
+    isFollowing: () => true,
+    databaseBytes: () => 1e9,
+    intervalSeconds: 0,
+    logger: pino({ enabled: false }),
+    report: vi.fn(),
+    onDiverged: vi.fn(),
+    signal: stop.signal,
+  });
+  const running = checker.run();
+  checker.compacted(1, 5);
+  await vi.advanceTimersByTimeAsync(300_000);
+  expect(asked()).toEqual([]);
+  checker.compacted(2, 8);
+  await vi.advanceTimersByTimeAsync(300_000);
+  expect(asked()).toEqual([5]);
+  await vi.advanceTimersByTimeAsync(300_000);
+  expect(asked()).toEqual([5, 8]);
+  stop.abort();
+  await running;
 });
