@@ -42,7 +42,7 @@ import { interruptSignal, printResult, stderrLogger } from '../terminal/command-
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
 import { findLayers, type Layer, optionsInEffect, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
-import { rehearse } from './rehearsal.ts';
+import { awaitReceiving, rehearse } from './rehearsal.ts';
 import { promotionText, standbyOnlyText, statusToReport } from './report.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
 import { storedFence } from './stored-fence.ts';
@@ -329,7 +329,8 @@ async function promoteThroughRunning(
       printer.show(promotion);
       return options.leases_in_background === true && promotion.step === 'settling leases';
     });
-    return statusToReport(status, initial, request.dryRun);
+    const result = statusToReport(status, initial, request.dryRun);
+    return await awaitReceiving(running, { ...POLLING, signal: stopped }, result);
   } catch (error) {
     if (!stopped.aborted) throw error;
     return await cancelPromotion(running, body);

@@ -1,9 +1,19 @@
+import { startTask } from '../../base/tasks.ts';
 import { printable } from '../../base/util/printable.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { PromotionRequest, PromotionStatus } from '../../server/promotion/types.ts';
+import { isConnected } from '../../server/status/figures.ts';
+import type { Status } from '../../server/status/status.ts';
+import { follow, type Polling } from '../service/follow.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { runnable } from '../terminal/runnable.ts';
 import type { PromotionMethod } from './fence.ts';
 import { destinationText } from './report.ts';
+
+const POLL_MS = 200;
+const RECONNECT_TIMEOUT_MS = 15_000;
+const NOT_RECEIVING =
+  'etcd-syncer has not reconnected to the source yet, so a real failover would lack its latest writes: check `etcd-syncer status`';
 
 /** Shows the plan of a rehearsal, asks, and starts it. It never fences the source. */
 export async function rehearse(
@@ -34,4 +44,28 @@ async function confirmAndStart(
   process.stderr.write(`${lines.map(runnable).map(printable).join('\n')}\n`);
   await confirm('Start the rehearsal?', flags);
   return await method.promote(request);
+}
+
+/**
+ * The service reconnects to the source when a rehearsal has begun, and receives nothing until then.
+ * Waits for that, or adds a warning. Returns any other result at once.
+ */
+export async function awaitReceiving(
+  running: Pick<RunningSyncer, 'call'>,
+  polling: Polling,
+  result: PromotionStatus,
+): Promise<PromotionStatus> {
+  if (!result.rehearsal || result.dry_run || result.step !== 'done') return result;
+  using _ = startTask('reconnecting to the source');
+  const deadlineMs = performance.now() + RECONNECT_TIMEOUT_MS;
+  return await follow(running, { ...polling, intervalMs: POLL_MS }, status => {
+    if (status !== undefined && isReceiving(status)) return result;
+    if (performance.now() < deadlineMs) return undefined;
+    return { ...result, warnings: [...result.warnings, { text: NOT_RECEIVING }] };
+  });
+}
+
+/** While `replica` is present, the connection belongs to the session that is about to stop. */
+function isReceiving(status: Status): boolean {
+  return status.phase === 'rehearsing' && status.replica === undefined && isConnected(status);
 }
