@@ -46,6 +46,30 @@ describe('the verdict', () => {
     expect(detailWith(800)).toContain('100 entries are pending');
   });
 
+  test('does not call a promotion complete if a member did not serve', () => {
+    const result: Partial<PromotionStatus> = {
+      warnings: [],
+      not_serving: [{ name: 'b3', client_urls: [] }],
+    };
+    const old_source = { state: 'unreachable', seconds: 1 } as const;
+    const { text } = verdictOf({ ...promoted, old_source, promotion: result as PromotionStatus });
+    expect(text).toMatch(/^Promoted \(b3 did not serve\), but the old source /);
+  });
+
+  test("names a member that is down even without the promotion's result", () => {
+    const members = [
+      { id: '2', name: 'b2', responds: true },
+      { id: '3', name: 'b3', responds: false },
+    ];
+    const member_lists = {
+      source: { endpoints: [], members: [] },
+      destination: { endpoints: [], members },
+    };
+    expect(verdictOf({ ...promoted, member_lists }).text).toBe(
+      'Promoted (no response from b3): switch clients to the destination',
+    );
+  });
+
   test('warns while the ZooKeeper digest differs', () => {
     const zookeeper = { digest_differs: true } as NonNullable<Status['zookeeper']>;
     expect(verdictOf({ ...healthy, zookeeper })).toMatchObject({

@@ -196,6 +196,20 @@ export function assessPromoted(status: Status): Assessment {
   };
 }
 
+/** A promotion is called complete only if every member serves. Returns other verdicts unchanged. */
+export function nameAbsentMembers(assessment: Assessment, status: Status): Assessment {
+  const { promotion, member_lists, old_source } = status;
+  // A passive or restarted instance does not have the promotion's result.
+  const down = member_lists?.destination.members.filter(({ responds }) => responds === false) ?? [];
+  const absent = promotion?.not_serving?.map(({ name }) => name);
+  const names = absent ?? down.map(({ name, id }) => name || id);
+  if (names.length === 0 || old_source?.state === 'standby') return assessment;
+  const list = names.join(', ');
+  const note = absent ? `${list} did not serve` : `no response from ${list}`;
+  const text = assessment.text.replace(/^Promotion complete/, () => `Promoted (${note})`);
+  return { ...assessment, text };
+}
+
 function nextStep(status: Status): string {
   if (status.promotion?.step === 'settling leases')
     return 'Leave etcd-syncer running until the leases are settled.';

@@ -31,6 +31,7 @@ import {
   assessPromoting,
   assessRehearsal,
   assessUndo,
+  nameAbsentMembers,
 } from './promotion-verdict.ts';
 import { assessSwitchover } from './switchover-verdict.ts';
 
@@ -80,7 +81,7 @@ export class VerdictTracker {
   verdictOf(status: Status, nowMs: number): Verdict {
     const isConnecting = this.#isConnecting(status.phase, nowMs);
     const assessed = applyConditions(assess(status, isConnecting, nowMs), status, nowMs);
-    const { kind, seconds = 0, hint, ...assessment } = assessed;
+    const { kind, seconds = 0, hint, ...assessment } = nameAbsentMembers(assessed, status);
     const { side, code } = assessment;
     if (kind !== this.#kind) {
       this.#kind = kind;
