@@ -18,6 +18,7 @@ import {
   maxWrittenBump,
   planStandbyOnlySkip,
   type SkipEffect,
+  warnOfEntries,
 } from '../../server/promotion/skip-plan.ts';
 import {
   type PromotionRequest,
@@ -286,6 +287,8 @@ export class ReplicaStandbyPromotion {
     const { written, jump } = planStandbyOnlySkip(base, this.#request);
     const effect = effectOfJump({ jump, keepsHistory: this.#request.skipCompaction === true }, {});
     this.#skip = { revisions: written + jump, hasSnapshot: jump > 0, effect };
+    const cost = warnOfEntries(written);
+    if (cost !== undefined) this.#warnings.add(cost);
     if (jump > 0 || !this.#keepsWatches) await this.#checkSnapshotFolder();
   }
 

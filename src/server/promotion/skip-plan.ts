@@ -1,3 +1,4 @@
+import { formatCount, formatSeconds } from '../../base/util/units.ts';
 import type { PromotionRequest } from './types.ts';
 
 /*
@@ -135,6 +136,13 @@ export function planStandbyOnlySkip(
   const limit = bumpMargin ? MANY_ENTRIES : FEW_ENTRIES;
   const written = keepWatches || total <= limit ? total : ENTRIES_BEFORE_JUMP;
   return { written, jump: total - written };
+}
+
+/** Returns undefined if so few entries cause no noticeable wait. */
+export function warnOfEntries(written: number): string | undefined {
+  if (written <= FEW_ENTRIES) return undefined;
+  const duration = formatSeconds(Math.ceil(written / ENTRIES_PER_SECOND));
+  return `the skip writes ${formatCount(written)} raft entries, which takes about ${duration}, or several times that on busy members`;
 }
 
 /** The highest --bump-revision that --standby-only can reach without a snapshot. */

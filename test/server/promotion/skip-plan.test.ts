@@ -5,6 +5,7 @@ import {
   jumpToCover,
   planSkip,
   planStandbyOnlySkip,
+  warnOfEntries,
 } from '../../../src/server/promotion/skip-plan.ts';
 
 const SMALL = { databaseBytes: 1e6, quotaBytes: 2e9 };
@@ -37,6 +38,11 @@ test.each([
   [50, { bumpMargin: 5e6, keepWatches: true }, [5e6, 0]],
 ])('--standby-only at revision %i with %j', (revision, options, [written, jump]) => {
   expect(planStandbyOnlySkip(revision, options)).toEqual({ written, jump });
+});
+
+test('only a long run of entries is announced', () => {
+  expect(warnOfEntries(200_000)).toBeUndefined();
+  expect(warnOfEntries(500_000)).toContain('500,000 raft entries, which takes about 13');
 });
 
 test('a snapshot covers another hour, up to the largest jump', () => {
