@@ -1,4 +1,5 @@
 import { errorText, SyncerError, toOperationError } from '../../base/errors/errors.ts';
+import { startTask } from '../../base/tasks.ts';
 import { required } from '../../base/util/required.ts';
 import { hasKubernetesKeys } from '../../clusters/kubernetes.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
@@ -126,6 +127,7 @@ export class UndoRequests implements UndoApi {
     const { standbyId } = request;
     const { operations, rehearsals } = this.#controller;
     waiting.reason = DISCARDS;
+    using _ = startTask("checking the standby's members");
     if (operations.undo === undefined) await this.#refuseForKubernetes(request);
     await rehearsals.review();
     await this.#begin({ isFailover: true, standbyId }, () => {

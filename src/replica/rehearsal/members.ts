@@ -1,6 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { mostSettled } from '../../base/util/most-settled.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause } from '../../base/util/pause.ts';
 import { EntryType } from '../../etcd/wire/types.ts';
@@ -21,6 +22,8 @@ import { namesOf } from '../recovery/members.ts';
  */
 
 const POLL_MS = 100;
+/** How long a failover waits for the other members once a majority has responded. */
+const STRAGGLER_MS = 1_000;
 
 /** None are known after --dest-endpoints has changed, until the same cluster is found there. */
 export function requirePeerUrls(urls: readonly string[], standby: bigint): readonly string[] {
@@ -48,7 +51,7 @@ export async function requireMembers(
   real: readonly Member[],
   needsAll: boolean,
 ): Promise<readonly Member[]> {
-  const silent = await findSilent(ports, real);
+  const silent = await (needsAll ? findSilent : findStragglers)(ports, real);
   const responding = real.filter(member => !silent.includes(member));
   if (responding.length < quorumOf(real.length))
     throw new SyncerError('STANDBY_UNREACHABLE', `it has no quorum: start ${namesOf(silent)}`);
@@ -101,4 +104,12 @@ export async function removeExtras(
 async function findSilent(ports: PeerPorts, members: readonly Member[]): Promise<Member[]> {
   const lists = await Promise.allSettled(members.map(member => ports.listAt(member)));
   return members.filter((_, i) => lists[i]?.status === 'rejected');
+}
+
+/** Like `findSilent`, but does not wait for a frozen minority's requests to time out. */
+async function findStragglers(ports: PeerPorts, members: readonly Member[]): Promise<Member[]> {
+  const silent = new Set(members);
+  const requests = members.map(member => ports.listAt(member).then(() => silent.delete(member)));
+  await mostSettled(requests, STRAGGLER_MS);
+  return [...silent];
 }

@@ -1,6 +1,7 @@
 import { rm } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
+import { startTask, type Task } from '../../base/tasks.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, startRepeating } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
@@ -34,6 +35,7 @@ import {
   type PromotionToUndo,
   type UndoRecord,
 } from '../records/undo-record.ts';
+import { namesOf } from '../recovery/members.ts';
 import { logInAtDestination } from '../setup/destination.ts';
 import { announceUndo } from './announce-undo.ts';
 import { forgetPromotion, reopen } from './ended-promotion.ts';
@@ -84,6 +86,8 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   readonly #context: RunContext;
   #peers: PeerClient | undefined;
   #cluster: RunningCluster | undefined;
+  /** Names the members that a failover does without. */
+  #task: Task | undefined;
   #fenced: FencedMember | undefined;
   #saved: SavedChanges | undefined;
   #unsaved: string | undefined;
@@ -209,6 +213,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
   async close(): Promise<void> {
     this.#cluster?.[Symbol.dispose]();
     this.#peers?.[Symbol.dispose]();
+    this.#task?.[Symbol.dispose]();
     this.#cluster = this.#peers = undefined;
   }
 
@@ -287,7 +292,10 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     const { http, tls: peerTls } = required(this.#peers, "the standby's peer client");
     const ports = new PeerPorts(http, promotion.standby, this.#context.logger);
     const members = await requireMembers(ports, pending.real, !this.#isFailover);
-    this.#cluster = this.#connect(pending.real.length - members.length);
+    const silent = pending.real.filter(member => !members.includes(member));
+    if (silent.length > 0)
+      this.#task ??= startTask(`ending the rehearsal without a response from ${namesOf(silent)}`);
+    this.#cluster = this.#connect(silent.length);
     if (!this.#wasHeld)
       await this.#cluster.within(
         () => 'the standby to remove the members that the rehearsal has added',

@@ -141,6 +141,21 @@ longTest(
   },
 );
 
+longTest('a rehearsal receives at once, and its failover names a frozen member', async () => {
+  await using pair = await replicating({ size: 3 });
+  const { syncer, members } = pair;
+  expect(await succeed(pair, 'promote', '--rehearsal', '--yes')).not.toContain('not reconnected');
+  expect(await syncer.status()).toMatchObject({ phase: 'rehearsing', source: { connected: true } });
+  await writeAtBoth(pair);
+  await kill(pair.source);
+  members[2]?.signal('SIGSTOP');
+  using _ = { [Symbol.dispose]: () => members[2]?.signal('SIGCONT') };
+
+  await succeed(pair, 'promote', '--accept-loss');
+  await expectSourceData(pair);
+  await syncer.until(({ verdict }) => /^Promoted \(.* did not serve/.test(verdict?.text ?? ''));
+});
+
 longTest('without an open watch, a failover moves the database once', async () => {
   await using pair = await replicating();
   {
