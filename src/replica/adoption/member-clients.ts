@@ -8,12 +8,15 @@ import {
   type ClientPortsOptions,
   connectAsRoot,
 } from '../peer/client-ports.ts';
+import { keepToken } from './keep-token.ts';
 
 export interface MemberClient {
   readonly member: Member;
   readonly port: ClientPort;
   readonly client: EtcdClient;
 }
+
+type Open = (member: Member, ports: ClientPorts, closed: AbortSignal) => Promise<MemberClient>;
 
 /**
  * A client with root access for each member of a cluster. A login needs a leader, but its token
@@ -22,6 +25,7 @@ export interface MemberClient {
 export class MemberClients implements Disposable {
   readonly #ports: ClientPorts;
   readonly #all: MemberClient[] = [];
+  readonly #closed = new AbortController();
 
   private constructor(ports: ClientPorts) {
     this.#ports = ports;
@@ -29,7 +33,12 @@ export class MemberClients implements Disposable {
 
   /** Throws STANDBY_CLIENT_PORT unless the login works at every member. */
   static open(context: Context, options: ClientPortsOptions): Promise<MemberClients> {
-    return MemberClients.#openWith(logIn, context, options);
+    const open: Open = async (member, ports, closed) => {
+      const opened = await logIn(member, ports);
+      void keepToken(opened.client, context.logger, closed);
+      return opened;
+    };
+    return MemberClients.#openWith(open, context, options);
   }
 
   /** Needs only the members' metrics. The clients may lack any right. */
@@ -38,13 +47,14 @@ export class MemberClients implements Disposable {
   }
 
   static async #openWith(
-    open: typeof logIn,
+    open: Open,
     context: Context,
     options: ClientPortsOptions,
   ): Promise<MemberClients> {
     const clients = new MemberClients(new ClientPorts(context, options));
     try {
-      for (const member of options.members) clients.#all.push(await open(member, clients.#ports));
+      for (const member of options.members)
+        clients.#all.push(await open(member, clients.#ports, clients.#closed.signal));
       return clients;
     } catch (error) {
       clients[Symbol.dispose]();
@@ -57,6 +67,7 @@ export class MemberClients implements Disposable {
   }
 
   [Symbol.dispose](): void {
+    this.#closed.abort();
     for (const { client } of this.#all) client.close();
     this.#ports[Symbol.dispose]();
   }
