@@ -193,11 +193,10 @@ function notConnected(cause: string): SyncerError {
 }
 
 function rejectMirrorOptions({ check, bumpMargin }: PromotionRequest): void {
-  const flags = [
-    ...(check ? ['--check'] : []),
-    ...(bumpMargin === undefined ? [] : ['--bump-revision']),
-  ];
-  if (flags.length === 0) return;
-  const text = `${flags.join(', ')}: not supported with --mode=replica, where the standby already has the source's revisions`;
-  throw new SyncerError('CONFIG_INVALID', text);
+  const reasons = [
+    check && '--check is not supported with --mode=replica: run `etcd-syncer check` first instead',
+    bumpMargin !== undefined &&
+      "--bump-revision is not supported with --mode=replica, except with --standby-only: omit it, because the service computes a failover's skip from the source's write rate, and --dry-run shows the result",
+  ].filter(reason => reason !== false);
+  if (reasons.length > 0) throw new SyncerError('CONFIG_INVALID', reasons.join('; '));
 }
