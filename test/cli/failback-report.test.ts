@@ -47,11 +47,14 @@ test.each([
   expect(text.trim()).toBe(`${line}\n  1. Check.`);
 });
 
-test('a failback is not called complete while a member serves no reads', () => {
+test('the report names members that serve no reads, and instances that do not follow', () => {
   const counts = { common_revision: 5, revision: 5, changes: 0, leases: 0, users: 0, roles: 0 };
   const saved = { ...counts, folder: '/saved', cancels_watches: true };
   const status = { step: 'completed', from: 'a', to: 'b', started_at: '', saved } as const;
   expect(endText(status)).toMatch(/^Failback complete/);
+  expect(endText({ ...status, absent_instances: ['http://lost:9380'] })).toContain(
+    'Warning: the instance at http://lost:9380 did not follow',
+  );
   expect(endText({ ...status, warning: 'member m serves no reads' })).toMatch(
     /^Cluster a is now the standby of cluster b, but member m serves no reads/,
   );

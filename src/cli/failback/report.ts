@@ -44,7 +44,7 @@ export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string
 }
 
 export function endText(
-  { from, to, saved, error, fenced, warning }: FailbackStatus,
+  { from, to, saved, error, fenced, warning, absent_instances = [] }: FailbackStatus,
   initialCluster?: string,
 ): string {
   if (saved === undefined)
@@ -57,6 +57,10 @@ export function endText(
       ? `Failback complete. Cluster ${from} is now the standby of cluster ${to}.`
       : `Cluster ${from} is now the standby of cluster ${to}, but ${warning}.`,
     ...savedLines(saved),
+    ...absent_instances.map(
+      url =>
+        `Warning: the instance at ${url} did not follow in the new direction. Check its log, and keep the active instance running until it follows.`,
+    ),
     ...(saved.cancels_watches || saved.watches_continue
       ? []
       : [

@@ -92,6 +92,7 @@ export class Operations {
       ...(staysFenced && { fenced: true }),
       ...(steps.saved && { saved: steps.saved }),
       ...(steps.warning && { warning: steps.warning }),
+      ...(steps.absentInstances.length > 0 && { absent_instances: steps.absentInstances }),
     };
   }
 

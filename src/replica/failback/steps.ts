@@ -56,6 +56,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   waitingFor: () => string | undefined = () => this.#opened?.source.waitingFor();
   /** See `awaitSeeded`. */
   warning: string | undefined;
+  absentInstances: readonly string[] = [];
   readonly #host: OperationHost;
   readonly #options: FailbackOptions;
   readonly #logger: Logger;
@@ -120,7 +121,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     await store.write({ ...store.record, failback: undefined });
     if (outcome === 'rolled-back') return;
     this.waitingFor = () => 'the other instances to follow in the new direction';
-    await sync?.announce(this.#options.halt);
+    this.absentInstances = (await sync?.announce(this.#options.halt)) ?? [];
   }
 
   /** Leaves an adopted cluster without a quorum. */

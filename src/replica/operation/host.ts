@@ -57,6 +57,6 @@ export interface OperationHost {
   stopped(slot: Slot): Promise<void>;
   /** Sends the record to the other instances under --ha. See ../switchover/sync.ts. */
   readonly sync:
-    | { share(): Promise<void>; announce(signal: AbortSignal): Promise<void> }
+    | { share(): Promise<void>; announce(signal: AbortSignal): Promise<readonly string[]> }
     | undefined;
 }

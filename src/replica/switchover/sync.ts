@@ -125,10 +125,12 @@ export class SwitchoverSync {
   /**
    * Resolves once every other instance has stored the current direction, and what a takeover needs
    * in it. Unlike `share`, it waits up to ANNOUNCE_MS for those that are slow or restarting.
+   * Returns the URLs of the instances that have not followed by then.
    */
-  async announce(signal: AbortSignal): Promise<void> {
+  async announce(signal: AbortSignal): Promise<readonly string[]> {
     const { count } = this.#host.state().record;
     const deadlineMs = performance.now() + ANNOUNCE_MS;
+    const absent: string[] = [];
     const announceTo = async (peer: SyncPeer): Promise<void> => {
       do {
         await this.#send(peer);
@@ -138,8 +140,10 @@ export class SwitchoverSync {
       } while (!signal.aborted && performance.now() < deadlineMs);
       const text = 'an instance does not follow in the new direction yet: keep this one running';
       this.#context.logger.warn({ url: peer.url }, text);
+      absent.push(peer.url);
     };
     await Promise.all(this.#others.map(announceTo));
+    return absent;
   }
 
   /** Returns undefined if that instance is lost. */

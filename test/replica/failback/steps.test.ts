@@ -40,7 +40,7 @@ test('a failure to delete the previous direction is only a warning', async () =>
 test('a resumed failback keeps its direction, and completes once the other instances follow', async () => {
   const { context, store } = await seeding();
   const followed = new AbortController();
-  const sync = { announce: () => untilAborted(followed.signal) };
+  const sync = { announce: () => untilAborted(followed.signal).then(() => ['http://lost:9380']) };
   const host = { store, sync, dispatch: vi.fn() };
   const operations = new Operations(context, host as unknown as OperationHost, vi.fn());
   operations.runFailback();
@@ -50,4 +50,5 @@ test('a resumed failback keeps its direction, and completes once the other insta
   expect(operations.failbackStatus?.step).toBe('seeding');
   followed.abort();
   await until(() => operations.failbackStatus?.step === 'completed', 'the outcome');
+  expect(operations.failbackStatus?.absent_instances).toEqual(['http://lost:9380']);
 });

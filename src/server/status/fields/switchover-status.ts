@@ -93,6 +93,8 @@ export interface FailbackStatus {
   readonly saved?: SavedData;
   /** Names the members that did not serve reads when it ended. */
   readonly warning?: string;
+  /** The URLs of the other instances that did not follow in the new direction when it ended. */
+  readonly absent_instances?: readonly string[];
   /** Present if the rollback has kept the virtual members of an interrupted switchover. */
   readonly fenced?: true;
   /** Why it was rolled back. */
