@@ -107,6 +107,7 @@ export class HaInstance implements Instance {
       role: active ? 'standby' : 'candidate',
       ...common,
       ...(preferred && { preferred: { name: preferred.name, url: preferred.url } }),
+      ...(this.#summary?.ending?.kind === 'promotion' && { promoting: true }),
       standby: this.#follower.status,
       ...(blocker && { blocker }),
     };

@@ -131,6 +131,11 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
       primary: { text: 'Unknown' },
       failover: { detail: expect.stringContaining('`etcd-syncer promote --accept-loss`') },
     });
+    const promoting = { ...ha, writer, promoting: true } as const;
+    expect(overviewIn('healthy', () => ({ phase: 'standby', ha: promoting }))).toMatchObject({
+      primary: { text: 'Changing' },
+      standby_data: referral,
+    });
     const promoted = { ...ha, promoted: true } as const;
     expect(overviewIn('healthy', () => ({ phase: 'standby', ha: promoted }))?.primary.text).toBe(
       WEST,

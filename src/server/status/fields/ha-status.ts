@@ -27,6 +27,8 @@ export interface HaStatus {
   readonly halted?: string;
   /** Mirror mode: present once the election has found the destination promoted. */
   readonly promoted?: true;
+  /** Replica mode: present while this passive instance knows that a promotion has begun. */
+  readonly promoting?: true;
   /** Present while this instance is passive. */
   readonly standby?: PassiveStatus;
   /** Present while this instance is passive, and could not take over. */

@@ -155,7 +155,8 @@ function describeData(
   const { replicated_at: as_of, lag, destination, replica } = status;
   const unknown = (detail: string) => ({ state: 'unknown', text: 'Unknown', detail }) as const;
   if (situation === 'superseded') return unknown('This process no longer follows the pair.');
-  if (situation === 'passive') return unknown(askActive(status));
+  if (situation === 'passive' || (situation === 'changing' && status.ha?.promoting))
+    return unknown(askActive(status));
   if (situation === 'promoted')
     return { state: 'warning', text: 'There is no standby', detail: describeInherited(status) };
   if (status.failover?.answer === 'no' && status.failover.code === 'STANDBY_INDEPENDENT')
