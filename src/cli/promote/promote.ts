@@ -35,7 +35,7 @@ import {
 import { isReversedIn, type Status } from '../../server/status/status.ts';
 import { addOptions, parseClusterId, settingsOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
-import { follow, type Polling } from '../service/follow.ts';
+import { follow, type Polled, type Polling } from '../service/follow.ts';
 import { isMirror, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
@@ -367,16 +367,17 @@ async function cancelPromotion(running: RunningSyncer, body: unknown): Promise<P
 
 /**
  * Polls the promotion until it ends, or `onPoll` returns true. Throws INTERRUPTED if etcd-syncer
- * restarts in the meantime.
+ * restarts in the meantime, or another instance takes over without the promotion.
  */
-async function followPromotion(
-  running: RunningSyncer,
+export async function followPromotion(
+  running: Polled,
   request: PromotionRequest,
   stopped: AbortSignal,
   onPoll: (promotion: PromotionStatus) => boolean,
 ): Promise<PromotionStatus> {
   let hasSeenPromotion = false;
-  return await follow(running, { ...POLLING, signal: stopped }, status => {
+  const isSuccessor = (status: Status): boolean => hasResumed(request, status);
+  return await follow(running, { ...POLLING, isSuccessor, signal: stopped }, status => {
     if (status === undefined) return undefined;
     const { promotion } = status;
     if (promotion === undefined && hasSeenPromotion) {
@@ -390,6 +391,17 @@ async function followPromotion(
     hasSeenPromotion = true;
     return onPoll(promotion) || hasEnded(promotion) ? promotion : undefined;
   });
+}
+
+/** True if another instance continues the promotion. Throws INTERRUPTED if it replicates instead. */
+function hasResumed(request: PromotionRequest, { phase, promotion }: Status): boolean {
+  if (phase === 'replicating' && (promotion === undefined || hasEnded(promotion))) {
+    const text = 'another instance has taken over, and is replicating: run the same command again';
+    throw new SyncerError('INTERRUPTED', text);
+  }
+  if (promotion === undefined || promotion.dry_run || promotion.step === 'refused') return false;
+  if (request.dryRun || Boolean(promotion.rehearsal) !== Boolean(request.rehearsal)) return false;
+  return phase === 'promoting' || phase === (request.rehearsal ? 'rehearsing' : 'promoted');
 }
 
 function targetOf({ mode = 'mirror', ...status }: Status): Target {

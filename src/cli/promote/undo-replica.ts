@@ -23,6 +23,7 @@ const POLLING = {
   maxOutageMs: 30_000,
   outageText: (reason: string) =>
     `etcd-syncer stopped responding (${reason}): start it again and repeat the command or, under --ha, repeat it at another instance`,
+  isSuccessor: ({ phase, undo }: Status) => phase === 'replicating' || undo?.interrupted === true,
 };
 
 /** Has the running etcd-syncer carry out `promote --undo`. It continues if this command is killed. */

@@ -75,14 +75,35 @@ export class ActiveInstance implements RunningSyncer {
     }
   }
 
+  /**
+   * Call this when the active instance does not respond. If another one has replaced it, and
+   * `isSuccessor` accepts its status, returns that status and sends further calls there.
+   */
+  async findSuccessor(isSuccessor: (status: Status) => boolean): Promise<Status | undefined> {
+    if (this.#to === undefined) return undefined;
+    const own = await fetchStatus(this.#contacted);
+    const to = responsibleUrl(own);
+    if (to === this.#to) return undefined;
+    const status =
+      to === undefined ? own : await fetchStatus({ call: request => this.#send(to, request) });
+    if (!isSuccessor(status)) return undefined;
+    this.#to = to;
+    this.#logger.info({ url: this.url }, 'another instance has taken over');
+    return status;
+  }
+
   async call(request: AdminRequest): Promise<unknown> {
-    if (this.#to === undefined) return await this.#contacted.call(request);
+    return await this.#send(this.#to, request);
+  }
+
+  async #send(to: string | undefined, request: AdminRequest): Promise<unknown> {
+    if (to === undefined) return await this.#contacted.call(request);
     const { method = 'GET', path, body, timeoutMs = REQUEST_TIMEOUT_MS } = request;
     return await this.#contacted.call({
       ...request,
       method: 'POST',
       path: FORWARD_PATH,
-      body: { to: this.#to, method, path, body, timeout_ms: timeoutMs } satisfies Forwarded,
+      body: { to, method, path, body, timeout_ms: timeoutMs } satisfies Forwarded,
       timeoutMs: timeoutMs + FORWARDING_MS,
       asOperator: true,
     });

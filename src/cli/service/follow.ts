@@ -7,6 +7,7 @@ import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { fetchStatus } from '../inspect/status.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
+import type { ActiveInstance } from './active-instance.ts';
 
 const INTERVAL_GROWTH = 1.02;
 /** A process on a loaded host may miss polls for this long, whatever `maxOutageMs` says. */
@@ -20,8 +21,15 @@ export interface Polling {
   readonly maxOutageMs: number;
   /** Returns the error message for a longer outage, given why the last request failed. */
   readonly outageText: (reason: string) => string;
+  /**
+   * Under --ha, says whether another instance can report on the operation in place of one that has
+   * stopped responding. Its status may still describe an earlier operation of its own.
+   */
+  readonly isSuccessor?: (status: Status) => boolean;
   readonly signal?: AbortSignal;
 }
+
+export type Polled = Pick<RunningSyncer, 'call'> & Partial<Pick<ActiveInstance, 'findSuccessor'>>;
 
 export interface Output {
   write(text: string): unknown;
@@ -33,8 +41,8 @@ export interface Output {
  * has lasted for `maxOutageMs`.
  */
 export async function follow<Result>(
-  running: Pick<RunningSyncer, 'call'>,
-  { intervalMs, maxIntervalMs = intervalMs, maxOutageMs, outageText, signal }: Polling,
+  running: Polled,
+  { intervalMs, maxIntervalMs = intervalMs, maxOutageMs, outageText, isSuccessor, signal }: Polling,
   onPoll: (status: Status | undefined) => Result | undefined | Promise<Result | undefined>,
 ): Promise<Result> {
   using tasks = new ServiceTasks();
@@ -42,7 +50,7 @@ export async function follow<Result>(
   for (let waitMs = intervalMs; ; await sleep(waitMs)) {
     waitMs = Math.min(maxIntervalMs, waitMs * INTERVAL_GROWTH);
     signal?.throwIfAborted();
-    const status = await fetchStatus(running).catch((error: unknown) => {
+    const status = await poll(running, isSuccessor).catch((error: unknown) => {
       if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
       const limitMs = Math.max(maxOutageMs, hasTimedOut(error) ? BUSY_MS : 0);
       if (performance.now() - respondedMs < limitMs) return undefined;
@@ -54,6 +62,17 @@ export async function follow<Result>(
     tasks.update(status);
     const result = await onPoll(status);
     if (result !== undefined) return result;
+  }
+}
+
+async function poll(running: Polled, isSuccessor: Polling['isSuccessor']): Promise<Status> {
+  try {
+    return await fetchStatus(running);
+  } catch (error) {
+    if (toSyncerError(error).code !== 'STATUS_UNREACHABLE') throw error;
+    const status = isSuccessor && (await running.findSuccessor?.(isSuccessor));
+    if (status === undefined) throw error;
+    return status;
   }
 }
 

@@ -7,7 +7,7 @@ import {
   describeSwitchoverStep,
   ROLLBACK_SUSPENDED,
 } from '../../server/status/text/switchover-text.ts';
-import { follow, type Output, type Polling, StepPrinter } from '../service/follow.ts';
+import { follow, type Output, type Polled, type Polling, StepPrinter } from '../service/follow.ts';
 import { describeActiveInstance } from '../service/target.ts';
 import type { SwitchoverEnd } from './report.ts';
 
@@ -33,14 +33,15 @@ export interface Followed {
  * the switchover back, or throws INTERRUPTED if that is no longer possible or already happening.
  */
 export async function followSwitchover(
-  running: Pick<RunningSyncer, 'call'>,
+  running: Polled,
   followed: Followed,
   interrupted: AbortSignal,
   output: Output = process.stderr,
 ): Promise<SwitchoverEnd> {
   using steps = new StepPrinter(output);
   let hasAborted = false;
-  return await follow(running, POLLING, async status => {
+  const isSuccessor = (status: Status): boolean => hasTakenOver(status, followed);
+  return await follow(running, { ...POLLING, isSuccessor }, async status => {
     if (status === undefined)
       steps.show('etcd-syncer is not responding: waiting for it to restart');
     else {
@@ -62,6 +63,15 @@ export async function followSwitchover(
     }
     return undefined;
   });
+}
+
+/** True if another instance is running the switchover, or knows its outcome. */
+function hasTakenOver({ phase, switchover }: Status, { from, count }: Followed): boolean {
+  if (activeSwitchover(switchover)?.from === from) return true;
+  if (phase !== 'replicating' || switchover === undefined || switchover.pending) return false;
+  // An attempt that contradicts the count is an earlier one.
+  const outcome = switchover.count > count ? 'completed' : 'rolled-back';
+  return switchover.attempt?.from !== from || switchover.attempt.step === outcome;
 }
 
 /** Returns undefined while the switchover has no outcome. */

@@ -9,6 +9,7 @@ import type { LeaseReport } from '../../clusters/inherited-leases/report.ts';
 import type { Context } from '../../config/context.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { leaseIds } from '../../etcd/client/leases.ts';
+import type { Promotion } from '../../server/promotion/queue.ts';
 import type { PromotionStatus } from '../../server/promotion/types.ts';
 import { type DestinationAccess, openVerifiedStandby } from '../membership/standby-client.ts';
 
@@ -47,6 +48,11 @@ export class PromotedLeases implements Disposable {
       .finally(() => {
         this.#isDone = true;
       });
+  }
+
+  get grace(): Promotion['resumedGrace'] {
+    const { leaseGrace, leaseGracePrefixes = [] } = this.#options;
+    return { leaseGrace, leaseGracePrefixes };
   }
 
   get remaining(): LeaseReport['lease_grace'] {

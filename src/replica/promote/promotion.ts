@@ -126,6 +126,10 @@ export class ReplicaPromotion implements Promotion {
     return hasEndedReplication ? keepsHistory : this.request.skipCompaction === true;
   }
 
+  get resumedGrace(): Promotion['resumedGrace'] {
+    return this.request.isPlaceholder && this.#leases?.grace;
+  }
+
   get skipEffect(): SkipEffect | undefined {
     if (this.#skipPlan?.excess) return 'falls-short';
     return effectOfJump(this.#resetPlan, this.#options.standby.resetOutcome);

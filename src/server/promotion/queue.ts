@@ -35,7 +35,7 @@ export interface Promotion {
   readonly keepsHistory?: boolean;
   /** Replica mode only. */
   readonly skipEffect?: SkipEffect | undefined;
-  /** Mirror mode only: the grace in the record of an unfinished promotion that this one resumes. */
+  /** The grace in the record of an unfinished promotion that this one resumes. */
   readonly resumedGrace?: Pick<PromotionRequest, 'leaseGrace' | 'leaseGracePrefixes'> | undefined;
   /** Mirror mode only. A `migration` has no clients of etcd yet. */
   readonly mirror?: MirrorOutcome | 'migration' | undefined;

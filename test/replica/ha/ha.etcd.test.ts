@@ -190,26 +190,35 @@ longTest('a failover at a cold instance is carried out by the warm one', async (
 /**
  * Kills the active instance after it has marked a promotion at the standby. A frozen member makes
  * the promotion wait between its steps.
+ *
+ * @param passive if given, the command goes through this instance, and has to succeed
  */
-async function killWhilePromoting(ha: HaInstances, active: Syncer): Promise<void> {
+async function killWhilePromoting(
+  ha: HaInstances,
+  active: Syncer,
+  passive?: Syncer,
+): Promise<string> {
   const [first, , frozen] = ha.pair.members;
   frozen?.signal('SIGSTOP');
-  await using command = new Program(['promote', ...ha.operatorArgs(active)]);
+  await using command = new Program(['promote', ...ha.operatorArgs(passive ?? active)]);
   await until(async () => {
     const members = await (await fetch(`${first?.peerUrl}/members`)).text();
     return members.includes('-promoting');
   }, "the promotion's mark");
   await active.kill();
-  await command.kill();
+  if (passive === undefined) await command.kill();
   frozen?.signal('SIGCONT');
+  if (passive !== undefined) expect(await command.exited(), command.stderr).toBe(0);
+  return command.stderr;
 }
 
 test("a successor finishes a promotion as the dead instance's virtual member", async () => {
   await using ha = await HaInstances.create({ programs, size: 3 });
   const { active, passive } = await ha.settle();
   await untilWritable(ha, '1');
-  await killWhilePromoting(ha, active);
+  const output = await killWhilePromoting(ha, active, passive);
 
+  expect(output).toContain('Switch clients to the destination now');
   await passive.until(({ promotion }) => promotion?.step === 'done');
   await expectPromoted(ha);
   expect(await ha.pair.source.etcdctl(['get', 'a'])).toBe('a\n1\n');

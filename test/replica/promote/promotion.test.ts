@@ -11,6 +11,7 @@ import { Promoter } from '../../../src/replica/control/promoter.ts';
 import { alreadyPromoted } from '../../../src/replica/core/admission.ts';
 import type { Problem } from '../../../src/replica/core/readiness.ts';
 import type { Promotable } from '../../../src/replica/promote/promotable.ts';
+import type { PromotedLeases } from '../../../src/replica/promote/promoted-leases.ts';
 import { ReplicaPromotion } from '../../../src/replica/promote/promotion.ts';
 import type { DirectWrite } from '../../../src/replica/session/direct-writes.ts';
 import { FINISH_REQUEST, PromotionQueue } from '../../../src/server/promotion/queue.ts';
@@ -370,6 +371,18 @@ test('a failover does not wait for the compaction check, but reports it', async 
     return ['compact it'];
   };
   expect((await promote(standby, true)).warnings).toEqual([{ text: 'compact it' }]);
+});
+
+test('a resumed promotion bases its advice on the stored grace', async () => {
+  const grace = { leaseGrace: 300 };
+  const promotion = new ReplicaPromotion({
+    request: FINISH_REQUEST,
+    standby: Object.assign(new CaughtUpStandby(0), { hasEndedReplication: true }),
+    logger: pino({ enabled: false }),
+    beginGrace: async () => ({ grace }) as PromotedLeases,
+  });
+  await promotion.run(new AbortController().signal);
+  expect(promotion.resumedGrace).toEqual(grace);
 });
 
 test('a waiting promotion reports why it was refused', () => {
