@@ -19,6 +19,7 @@ import { heldAuthRoutes } from './ha/held-auth-routes.ts';
 import { type StepDownAnswer, stepDownRoute } from './ha/step-down-requester.ts';
 import { MirrorInstance } from './instance.ts';
 import { MemberPoller } from './member-poller.ts';
+import { PassiveGrace } from './promote/passive-grace.ts';
 import { replacementRoute } from './rehearsal/learner-rescue.ts';
 import { rehearsalRoute } from './rehearsal/peers.ts';
 import { repairRoute } from './repair-route.ts';
@@ -51,6 +52,7 @@ export class MirrorMode implements Mode {
   readonly #members: MemberPoller;
   readonly #indexes: IndexKeeper;
   readonly #failover: FailoverReadiness;
+  readonly #grace: PassiveGrace;
 
   constructor(configured: ModeContext, source: Source, options: DriverOptions = {}) {
     this.#direction = new Direction(configured);
@@ -64,6 +66,7 @@ export class MirrorMode implements Mode {
       context.logger,
       oldSourceOfMirror(context, source.isAnswering, () => this.#isPromoted),
     );
+    this.#grace = new PassiveGrace(context);
     this.#members = new MemberPoller(context);
     this.#indexes = new IndexKeeper(context, {
       duty: () => this.#indexDuty,
@@ -139,7 +142,7 @@ export class MirrorMode implements Mode {
       member_lists: this.#members.lists,
       tokens: this.#indexes.status,
       direction: this.#direction.status,
-      lease_grace: this.#direction.leaseGrace,
+      lease_grace: this.#isPromoted ? this.#grace.status : this.#direction.leaseGrace,
       old_source: this.#oldSource.status,
       rehearsal: this.#rehearsal,
       // Once a promotion has opened the destination to clients, writes at the source are not lag.
@@ -183,6 +186,7 @@ export class MirrorMode implements Mode {
     await using _rehearsal = this.#instance.rehearsal.start();
     await using _failover = isService ? this.#failover.start() : undefined;
     await using _indexes = isService ? this.#indexes.start() : undefined;
+    await using _grace = isService ? this.#grace.start(() => this.#promotedFrom) : undefined;
     await this.#loop.run();
   }
 
@@ -244,6 +248,12 @@ export class MirrorMode implements Mode {
     const ha = this.#instance.election?.status;
     const isPromotedHere = this.#context.promotions.current?.phase === 'promoted';
     return isPromotedHere || (ha?.promoted === true && ha.role !== 'writer');
+  }
+
+  /** The source's ID, if this instance is passive and has found the destination promoted. */
+  get #promotedFrom(): bigint | undefined {
+    const ha = this.#instance.election?.status;
+    return ha?.promoted && ha.role !== 'writer' ? this.haClusters?.source : undefined;
   }
 
   /**

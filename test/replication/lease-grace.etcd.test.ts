@@ -129,6 +129,23 @@ longTest.for(MODES)('with %s, a restarted service continues the grace', async mo
   expect(await keysAt(standby)).toBe('');
 });
 
+longTest(
+  "a mirror's grace outlasts a takeover that takes longer than the leases' TTL",
+  async () => {
+    await using pair = await startPair(['--after-promote', '--ha', '--ha-lease-ttl=25'], 2);
+    const other = required(pair.instances[1], 'the second instance');
+    await loseSource(pair, 12, async () => {
+      other.start();
+      await other.until(({ ha }) => ha?.standby?.warm === true);
+    });
+    await pair.command([...FAIL_OVER, ...graceOf(180), '--leases-in-background']);
+    await pair.syncer.kill();
+    await outlastLease(pair.standby, 14);
+    expect(await keysAt(pair.standby), other.output).toBe('svc/0,svc/1');
+    await other.until(({ promotion }) => promotion?.lease_grace?.leases === 2);
+  },
+);
+
 const FAIL_BACK = ['failback', '--yes'];
 
 async function returnDuringGrace(pair: Pair, before?: () => Promise<unknown>): Promise<void> {
