@@ -41,6 +41,7 @@ longTest(
     expect(await command(['promote', '--rehearsal'], 2)).toContain('add --yes');
     const started = await command([...REHEARSE, '--fence-command=/bin/false']);
     expect(started).toMatch(/clients would have waited \d.*--fence-command was not run/s);
+    expect(started).not.toContain('not reconnected');
     expect(started).toContain('0 watch streams');
     await syncer.until(isRehearsing);
     expect(await ttl()).toBe(raisedTtl);
