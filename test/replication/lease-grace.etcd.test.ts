@@ -86,6 +86,16 @@ longTest.for([...MODES, '--source=watch'])(
   flag => expectGraceWithoutService(flag, 10),
 );
 
+longTest('--standby-only does not doubt a prefix whose registrations have expired', async () => {
+  await using pair = await startPair();
+  await loseSource(pair, 10);
+  await untilTtlsStored(pair);
+  await pair.syncer.kill();
+  const report = await pair.command([...FAIL_OVER, '--standby-only', ...graceOf(3)]);
+  expect(report).toContain('not renewed');
+  expect(report).not.toContain('no registration is known');
+});
+
 longTest.for(['3.5', '3.7'] as const)(
   'the grace covers three members of %s, one of which hangs',
   async version => {

@@ -50,10 +50,17 @@ export function fromStandby(
       const promotion = createPromotion(context, request, flags);
       using printer = new PromotionPrinter(process.stderr, context.logger);
       printer.show(promotion.status);
-      const timer = setInterval(() => printer.show(promotion.status), PRINT_MS);
+      let surveying: Promise<Clients> | undefined;
+      const timer = setInterval(() => {
+        const current = promotion.status;
+        printer.show(current);
+        // A survey after the grace would miss the registrations that have expired.
+        if (current?.complete !== undefined && current.lease_grace !== undefined)
+          surveying ??= findClients(context, current, signal);
+      }, PRINT_MS);
       const status = await run(promotion, signal).finally(() => clearInterval(timer));
       printer.show(status);
-      const clients = await findClients(context, status, signal);
+      const clients = await (surveying ?? findClients(context, status, signal));
       const { mirror, skipEffect } = promotion;
       const named = withRestarts(status, { request, mirror, skipEffect }, clients);
       const warnings = named.warnings.map(warning => ({
