@@ -36,6 +36,7 @@ export async function saveRehearsal(
   isFailover: () => boolean,
 ): Promise<SaveOutcome> {
   const { folder, policy } = options;
+  using _ = startTask("saving the rehearsal's writes");
   using limit = new FailoverLimit(isFailover);
   const signal = AbortSignal.any([options.signal, limit.signal]);
   try {
@@ -59,7 +60,6 @@ export async function saveRehearsal(
 /** Takes the changes from the standby's history if possible, and otherwise from a snapshot. */
 async function save(options: RehearsalSaveOptions, limit: FailoverLimit): Promise<SavedChanges> {
   const { from, folder, commonRevision, isUnproven, policy, signal } = options;
-  using _ = startTask("saving the rehearsal's writes");
   await mkdir(dirname(folder), { recursive: true, mode: 0o700 });
   const { dbSize, errors } = await from.client.status();
   signal.throwIfAborted();

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { pino } from 'pino';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
+import { runningTasks } from '../../src/base/tasks.ts';
 import { loadConfig } from '../../src/config/load.ts';
 import type { EtcdClient } from '../../src/etcd/client/etcd-client.ts';
 import { saveChanges } from '../../src/old-source/save.ts';
@@ -53,6 +54,7 @@ test('a save that hangs is given up once a failover has waited for it', async ()
   isFailover = true;
   await vi.advanceTimersByTimeAsync(10_000);
   expect(await saving).toEqual({ unsaved: expect.stringContaining('no progress for 10 s') });
+  expect(runningTasks()).toEqual([]);
 });
 
 test('a failover does not download a large database', async () => {
