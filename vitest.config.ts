@@ -38,12 +38,14 @@ const FILES = readdirSync(join(import.meta.dirname, 'test'), { recursive: true, 
   });
 
 /**
- * A file that mocks a module, or counts timers, which an earlier file's closing connections may
- * still set, needs a process of its own. All others share loaded modules.
+ * A file needs a process of its own if it mocks a module, or if it reads the process's timers or
+ * tasks, which may include an earlier file's. All others share loaded modules.
  */
 function projectOf(path: string, text: string): 'pure' | 'pure-mocked' | 'etcd' {
   if (startsServers(path)) return 'etcd';
-  return /vi\.(mock|getTimerCount)\(/.test(text) ? 'pure-mocked' : 'pure';
+  return /(vi\.mock|getTimerCount|runningTasks|currentTasks|showProgress)\(/.test(text)
+    ? 'pure-mocked'
+    : 'pure';
 }
 
 function filesOf(tier: Tier): string[] {
@@ -60,7 +62,7 @@ function project(name: ReturnType<typeof projectOf>) {
   const include = FILES.filter(file => file.project === name)
     .filter(({ tier }) => TIER === undefined || IS_NIGHTLY || tier === TIER)
     .map(({ path }) => path);
-  // CI runs Vitest four times, on the same modules.
+  // CI runs Vitest three times, on the same modules.
   const experimental = { fsModuleCache: true };
   return { name, include, tags: TAGS, env: NO_LOCAL_SERVICES, experimental };
 }
@@ -97,6 +99,7 @@ export default defineConfig({
         test: {
           ...project('etcd'),
           globalSetup: ['test/kit/in-memory.ts', 'test/kit/servers.setup.ts'],
+          setupFiles: ['test/kit/leaks.setup.ts'],
           sequence: { groupOrder: 1 },
           // These files mostly wait for real servers, so more run at once than there are cores.
           // Still more would starve them beyond etcd's own timeouts.

@@ -10,6 +10,7 @@ const seed = Math.floor(Date.now() / DAY_MS) * SEEDS_PER_DAY;
 
 const SUITES: Readonly<Record<string, string>> = {
   tests: 'TEST_TIER=nightly npx vitest run',
+  'newest-node': '.ci/run newest-node',
   mutations: 'npm run mutate',
   oracle: `npm run test:oracle -- --seed ${seed}`,
   faults: `npm run test:faults -- --seed ${seed}`,

@@ -36,7 +36,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        parts: [static quick, newer-node, 'ci:1/3', 'ci:2/3', 'ci:3/3']
+        parts: [static quick, oldest-node, 'ci:1/3', 'ci:2/3', 'ci:3/3']
     runs-on: ubuntu-latest
     timeout-minutes: 35
     steps:
