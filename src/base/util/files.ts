@@ -1,6 +1,7 @@
 import {
   type FileHandle,
   lchown,
+  mkdir,
   open,
   readdir,
   readFile,
@@ -8,7 +9,7 @@ import {
   stat,
   statfs,
 } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { SyncerError, systemCode } from '../errors/errors.ts';
 import { formatBytes } from './units.ts';
 
@@ -17,6 +18,7 @@ import { formatBytes } from './units.ts';
  * it cannot write those.
  */
 export const RESERVE_BYTES = 256 * 1024 ** 2;
+const REWRITE_CHUNK_BYTES = 1024 ** 2;
 
 /** Reads a text file, or returns undefined if it does not exist. */
 export async function readIfExists(path: string): Promise<string | undefined> {
@@ -66,6 +68,32 @@ export async function requireFreeSpace(
 export async function syncDirectory(path: string): Promise<void> {
   await using dir = await open(path, 'r');
   await dir.sync();
+}
+
+/** Durably creates a directory and its missing parents, with mode 0700. */
+export async function makeDirectory(path: string): Promise<void> {
+  const target = resolve(path);
+  const first = await mkdir(target, { recursive: true, mode: 0o700 });
+  if (first === undefined) return;
+  for (let dir = target; dir.length >= first.length; dir = dirname(dir)) {
+    await syncDirectory(dirname(dir));
+  }
+}
+
+/**
+ * Makes a file durable from `start` to its end, even if an earlier fsync failed. Linux then marks
+ * the pages clean without having stored them: reads still return them, and the next fsync succeeds
+ * but skips them, unless they are written again.
+ */
+export async function rewriteTail(file: FileHandle, start: number): Promise<void> {
+  const buffer = Buffer.allocUnsafe(REWRITE_CHUNK_BYTES);
+  for (let at = start; ; ) {
+    const { bytesRead } = await file.read(buffer, 0, buffer.length, at);
+    if (bytesRead === 0) break;
+    await writeAll(file, [buffer.subarray(0, bytesRead)], at);
+    at += bytesRead;
+  }
+  await file.sync();
 }
 
 /**

@@ -2,6 +2,7 @@ import { rm } from 'node:fs/promises';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
+import { undoOnError } from '../../base/util/undo-on-error.ts';
 import { SegmentedLog } from '../log/segmented-log.ts';
 import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
 import { State } from '../state/state.ts';
@@ -47,7 +48,21 @@ export async function openStorage(
 ): Promise<Storage> {
   const segmentBytes = Math.min(SEGMENT_BYTES, Math.ceil(maxLogBytes / MIN_SEGMENTS_PER_LOG));
   const log = await SegmentedLog.open({ dir: dataDir.log, clusterId, segmentBytes, onFsync });
-  const state = await State.open(dataDir.state, clusterId, 'raft');
+  const state = await undoOnError(
+    () => State.open(dataDir.state, clusterId, 'raft'),
+    () => log.close(),
+  );
+  return await undoOnError(
+    () => completeStorage(dataDir, log, state),
+    () => state.close().finally(() => log.close()),
+  );
+}
+
+async function completeStorage(
+  dataDir: DataDir,
+  log: SegmentedLog,
+  state: State,
+): Promise<Storage> {
   // Entries confirmed by the destination are committed, and may be ahead of what was fsynced
   // locally.
   const { confirmed } = state;
@@ -69,6 +84,13 @@ export async function openLocalState(
   kind: SourceKind,
 ): Promise<LocalState> {
   const state = await State.open(dataDir.state, clusterId, kind);
+  return await undoOnError(
+    () => completeLocalState(dataDir, state),
+    () => state.close(),
+  );
+}
+
+async function completeLocalState(dataDir: DataDir, state: State): Promise<LocalState> {
   // Remove the raft source's log and snapshots, whose positions are meaningless to this source. The
   // learner's identity is kept for `leave`.
   for (const dir of [dataDir.log, dataDir.snapshots]) {
@@ -89,8 +111,7 @@ export function localStateIndex({ state, snapshots }: LocalState): number {
 }
 
 export async function closeLocalState({ state, former }: LocalState): Promise<void> {
-  await former.close();
-  await state.close();
+  await former.close().finally(() => state.close());
 }
 
 /** A position from a 3.4 snapshot file has term 0, which matches any term. */
@@ -99,10 +120,8 @@ function logContains(log: SegmentedLog, { index, term }: Position): boolean {
   return logTerm !== undefined && (term === 0 || logTerm === term);
 }
 
-export async function closeStorage({ state, log, former }: Storage): Promise<void> {
-  await former.close();
-  await state.close();
-  await log.close();
+export async function closeStorage(storage: Storage): Promise<void> {
+  await closeLocalState(storage).finally(() => storage.log.close());
 }
 
 /**

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { LogTerms } from '../../base/model/log-terms.ts';
 import { startTask } from '../../base/tasks.ts';
+import { rewriteTail, syncDirectory } from '../../base/util/files.ts';
 import { EntryMarks } from './entry-marks.ts';
 import type { HardState } from './records.ts';
 import { type LogRecord, SEGMENT_HEADER_BYTES } from './records.ts';
@@ -52,6 +53,8 @@ export async function recoverLog(dir: string, clusterId: bigint): Promise<LogCon
       );
       task.advance(sizes[i]);
     }
+    // The last segment's name may not be durable either.
+    await syncDirectory(dir);
     return recovery.contents();
   } catch (error) {
     // Node.js 26 terminates the process if it garbage-collects an open file handle.
@@ -111,11 +114,13 @@ class Recovery {
       );
     }
     let fault: string | undefined;
+    let lastWriteOffset = 0;
     const { size: sizeBytes } = await file.stat();
     const goodBytes =
       found === undefined
         ? 0
         : await scanSegment(file, sizeBytes, SEGMENT_HEADER_BYTES, (record, offset) => {
+            if (record.kind === 'batch') lastWriteOffset = offset;
             if (record.kind === 'base') {
               segment ??= { number, path, file, isDurable: false, base: record.base, sizeBytes: 0 };
               this.#beginSegment(segment);
@@ -146,9 +151,8 @@ class Recovery {
       return;
     }
     if (goodBytes < sizeBytes) await file.truncate(goodBytes);
-    // A killed process may have left writes that were never fsynced, and from here on they all
-    // count as durable.
-    if (isLast) await file.sync();
+    // The last write's fsync may have failed or never run, and from here on it counts as durable.
+    if (isLast) await rewriteTail(file, lastWriteOffset);
     segment.sizeBytes = goodBytes;
   }
 

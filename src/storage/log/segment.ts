@@ -2,6 +2,7 @@ import { type FileHandle, open } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import type { Position } from '../../base/model/position.ts';
 import { syncDirectory } from '../../base/util/files.ts';
+import { undoOnError } from '../../base/util/undo-on-error.ts';
 
 /** One file of the log. */
 export interface Segment {
@@ -39,6 +40,9 @@ export function segmentPath(dir: string, number: number): string {
 /** Creates a segment file with mode 0600, and fsyncs its directory. */
 export async function createSegmentFile(path: string): Promise<FileHandle> {
   const file = await open(path, 'wx+', 0o600);
-  await syncDirectory(dirname(path));
+  await undoOnError(
+    () => syncDirectory(dirname(path)),
+    () => file.close(),
+  );
   return file;
 }

@@ -1,8 +1,9 @@
-import { mkdir, rm } from 'node:fs/promises';
+import { type FileHandle, rm } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { LogTerms } from '../../base/model/log-terms.ts';
 import type { Position } from '../../base/model/position.ts';
-import { writeAll } from '../../base/util/files.ts';
+import { makeDirectory, writeAll } from '../../base/util/files.ts';
+import { undoOnError } from '../../base/util/undo-on-error.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import { type DiskShare, measureDiskShare, UNMEASURED } from './disk-share.ts';
 import { EntryCache } from './entry-cache.ts';
@@ -93,11 +94,16 @@ export class SegmentedLog {
    */
   static async open(options: SegmentedLogOptions): Promise<SegmentedLog> {
     try {
-      await mkdir(options.dir, { recursive: true, mode: 0o700 });
+      await makeDirectory(options.dir);
       const contents = await recoverLog(options.dir, options.clusterId);
       const log = new SegmentedLog(options, contents);
       if (log.#segments.length === 0) log.#startSegment({ index: 0, term: 0 }, 1);
-      if (contents.replaced.length > 0) await log.#finishReset(contents.replaced);
+      if (contents.replaced.length > 0) {
+        await undoOnError(
+          () => log.#finishReset(contents.replaced),
+          () => log.close(),
+        );
+      }
       return log;
     } catch (error) {
       throw error instanceof SyncerError ? error : writeError(error);
@@ -368,7 +374,10 @@ export class SegmentedLog {
    */
   async #finishReset(dropped: readonly Segment[]): Promise<void> {
     this.#needsWrite = true;
-    await this.sync();
+    await undoOnError(
+      () => this.sync(),
+      () => closeSegments(dropped),
+    );
     await removeSegments(dropped, this.observer);
   }
 
@@ -385,8 +394,8 @@ export class SegmentedLog {
     } finally {
       this.observer?.onClose();
       await this.observer?.idle();
+      await closeSegments(this.#segments);
     }
-    for (const segment of this.#segments) await segment.file?.close();
   }
 
   /** Buffers the run that starts at `from`, and returns the start of the next run. */
@@ -462,10 +471,12 @@ export class SegmentedLog {
       const offset = segment.sizeBytes;
       for (const buffer of buffers) segment.sizeBytes += buffer.length;
       segment.file ??= await createSegmentFile(segment.path);
-      await writeAll(segment.file, buffers, offset);
-      const started = performance.now();
-      await segment.file.datasync();
-      this.#options.onFsync?.((performance.now() - started) / 1000);
+      const { file } = segment;
+      // The page cache keeps showing a write that the disk has refused, so recovery would find it.
+      await undoOnError(
+        () => this.#store(file, buffers, offset),
+        () => file.truncate(offset),
+      );
       this.#buffer.markWritten();
       if (!segment.isDurable) this.observer?.onSegment(segment);
       segment.isDurable = true;
@@ -475,6 +486,13 @@ export class SegmentedLog {
       this.#failure = writeError(error);
       throw this.#failure;
     }
+  }
+
+  async #store(file: FileHandle, buffers: readonly Buffer[], offset: number): Promise<void> {
+    await writeAll(file, buffers, offset);
+    const started = performance.now();
+    await file.datasync();
+    this.#options.onFsync?.((performance.now() - started) / 1000);
   }
 
   async #readFromDisk(from: number, to: number, maxBytes: number): Promise<Entry[]> {
@@ -535,13 +553,17 @@ export class SegmentedLog {
 async function removeSegments(segments: readonly Segment[], observer?: LogObserver): Promise<void> {
   if (observer !== undefined) await observer.idle();
   try {
+    await closeSegments(segments);
     for (const segment of [...segments].reverse()) {
-      await segment.file?.close();
       await rm(segment.path, { force: true });
     }
   } catch (error) {
     throw writeError(error);
   }
+}
+
+async function closeSegments(segments: readonly Segment[]): Promise<void> {
+  await Promise.all(segments.map(segment => segment.file?.close()));
 }
 
 function writeError(error: unknown): SyncerError {

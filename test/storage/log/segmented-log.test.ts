@@ -334,7 +334,8 @@ describe('the raft log', () => {
     await file.close();
     const again = await open(dir, 1_000_000);
     expect(again.durableIndex).toBe(2);
-    expect(synced).toHaveBeenCalledOnce();
+    // The segment and its directory.
+    expect(synced).toHaveBeenCalledTimes(2);
     synced.mockRestore();
     await again.close();
     await killed.close();
