@@ -19,12 +19,12 @@ const META_BYTES = 52;
 
 /**
  * Validates the store's file before lmdb maps it, because a truncated or foreign file would crash
- * the process without a message. Does nothing in a new directory. Throws STATE_DAMAGED.
+ * the process without a message. Returns false in a new directory. Throws STATE_DAMAGED.
  */
-export async function checkStateFile(dir: string): Promise<void> {
+export async function checkStateFile(dir: string): Promise<boolean> {
   const path = join(dir, FILE);
   const size = await sizeOf(path);
-  if (size === undefined || size === 0) return;
+  if (size === undefined || size === 0) return false;
   const minSize = await recordedSize(dir);
   if (size < minSize) {
     throw new SyncerError(
@@ -43,6 +43,7 @@ export async function checkStateFile(dir: string): Promise<void> {
       file: path,
     });
   }
+  return true;
 }
 
 /** Records the size of the store's file for `checkStateFile` at the next start. */

@@ -5,6 +5,7 @@ import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
 import type { Change, KeyHead, KeyRecord, LeaseRecord } from '../../base/model/changes.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
+import { undoOnError } from '../../base/util/undo-on-error.ts';
 import { Generations } from './generations.ts';
 import { LiveKeyReader, type TooManyKeys } from './live-key-reader.ts';
 import { countUpTo, OverlayTable } from './overlay-table.ts';
@@ -82,8 +83,6 @@ export class State extends TableReader {
   /** The bytes of users and roles in `#metas`, counted once per change. */
   #authBytes = 0;
   #confirming: Promise<void> = Promise.resolve();
-  #durable: Position;
-  #flushing = false;
   readonly #liveKeyReader = new LiveKeyReader(this);
   /** Reused to encode each record. The store copies it immediately. */
   readonly #scratch = Buffer.allocUnsafeSlow(SCRATCH_BYTES);
@@ -114,7 +113,6 @@ export class State extends TableReader {
     this.#storeRef = storeRef;
     this.#overlay = overlay;
     this.#current = current;
-    this.#durable = store.meta.position;
     this.confirmedReader = new TableReader(base, () => storeRef.store.meta);
   }
 
@@ -129,7 +127,10 @@ export class State extends TableReader {
     const generations = await Generations.open(dir);
     const store = await Store.open(generations.currentDir, clusterId, kind);
     // A crash may have left the previous generation behind, which is as large as this one.
-    await generations.removeUpTo(store.meta.position.index);
+    await undoOnError(
+      () => generations.removeUpTo(store.meta.position.index),
+      () => store.close(),
+    );
     return new State(store, generations, clusterId, kind);
   }
 
@@ -145,7 +146,7 @@ export class State extends TableReader {
 
   /** The last entry that survives a power failure. The log may be trimmed up to here. */
   get durable(): Position {
-    return this.#durable;
+    return this.confirmed;
   }
 
   /** The index of the last checkpoint known to be at the destination; 0 if there is none yet. */
@@ -291,12 +292,10 @@ export class State extends TableReader {
     if (this.#metas.length > 0)
       throw new SyncerError('INTERNAL', 'the state has unconfirmed entries');
     await next.commit({ ...next.meta, checkpointIndex }, () => undefined);
-    await next.flushed();
     await this.#generations.switchTo(next.meta.position.index);
     const before = this.#store;
     this.#storeRef.store = next;
     this.#current.meta = next.meta;
-    this.#durable = next.meta.position;
     this.confirmedAdvanced.notify();
     await before.close();
     await this.#generations.removeOthers();
@@ -339,7 +338,11 @@ export class State extends TableReader {
       throw new SyncerError('STATE_WRITE', text, {}, { cause: error });
     }
     const store = await Store.open(target, this.#clusterId, this.#kind);
-    await this.switchTo(store, store.meta.checkpointIndex);
+    try {
+      await this.switchTo(store, store.meta.checkpointIndex);
+    } finally {
+      if (store !== this.#store) await store.close();
+    }
   }
 
   async close(): Promise<void> {
@@ -436,7 +439,6 @@ export class State extends TableReader {
     await key.drop(keyChanges);
     await lease.drop(leaseChanges);
     await attachment.drop(attachmentChanges);
-    this.#trackFlush();
     this.confirmedAdvanced.notify();
   }
 
@@ -469,25 +471,6 @@ export class State extends TableReader {
         yield { table: 'attachment', key: attachmentKey(lease, key), value: undefined };
       }
     }
-  }
-
-  /** Advances `durable` once the store has finished the flush that follows each commit. */
-  #trackFlush(): void {
-    if (this.#flushing) return;
-    this.#flushing = true;
-    const reached = this.confirmed;
-    this.#store
-      .flushed()
-      .then(() => {
-        this.#durable = reached;
-      })
-      // A failed flush also fails the next commit, which reports it. `durable` simply does not
-      // advance.
-      .catch(() => undefined)
-      .finally(() => {
-        this.#flushing = false;
-        if (this.confirmed.index > reached.index) this.#trackFlush();
-      });
   }
 }
 

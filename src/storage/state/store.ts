@@ -1,4 +1,4 @@
-import { mkdir, open as openHandle, stat } from 'node:fs/promises';
+import { open as openHandle, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { type Database, type DatabaseOptions, open, type RootDatabase } from 'lmdb';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
@@ -8,6 +8,8 @@ import type { AlarmState, AuthState, MembershipState } from '../../base/model/ch
 import { NEW_MEMBERSHIP } from '../../base/model/membership.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import { withTask } from '../../base/tasks.ts';
+import { makeDirectory, syncDirectory } from '../../base/util/files.ts';
+import { undoOnError } from '../../base/util/undo-on-error.ts';
 import {
   decodeAlarms,
   decodeAuth,
@@ -29,7 +31,7 @@ import {
 } from './redo.ts';
 import { checkStateFile, recordStateSize } from './state-file.ts';
 import { markSynced, markUnsynced } from './unsynced-mark.ts';
-import { commitError, writeError } from './write-error.ts';
+import { commitError, openError, writeError } from './write-error.ts';
 
 const FORMAT_VERSION = 1;
 /** The format version for sources other than raft, whose positions are not raft indexes. */
@@ -41,6 +43,18 @@ const NON_RAFT_FORMAT_VERSION = 2;
  * memory.
  */
 const MAP_BYTES = 16 * 1024 ** 3;
+
+interface SyncOptions {
+  readonly overlappingSync?: boolean;
+  readonly noSync?: boolean;
+  readonly safeRestore?: boolean;
+}
+
+/**
+ * By default, lmdb commits first and syncs afterwards. If that sync fails, the next one, or the one
+ * at exit, succeeds without the lost pages and records the transaction as flushed.
+ */
+const SYNC_BEFORE_COMMIT: SyncOptions = { overlappingSync: false };
 
 /** The state's metadata: everything that is small enough to keep in memory. */
 export interface Meta {
@@ -66,10 +80,8 @@ const NEW_META: Meta = {
 
 /**
  * The on-disk part of the state: an lmdb environment with one table each for keys, leases and lease
- * attachments. A transaction is visible when `commit` resolves, and on disk when `flushed`
- * resolves. A process crash preserves the last committed transaction, and a power failure the last
- * flushed one (lmdb's overlapping sync). Either way the data and its position match, because they
- * are written together.
+ * attachments. A transaction is on disk when `commit` resolves. After a crash or a failed write, the
+ * data and its position match, because they are written together.
  */
 export class Store {
   readonly key: OrderedTable;
@@ -78,26 +90,24 @@ export class Store {
   #env: RootDatabase<Buffer, Buffer>;
   #metaTable: Database<string, string>;
   readonly #dir: string;
-  #committedMeta: Meta;
+  #committedMeta: Meta = NEW_META;
   #failure: SyncerError | undefined;
   #copying: Promise<void> | undefined;
   #isBulkLoading = false;
   /** The transaction in flight, or the last one. */
   #writing: Promise<void> = Promise.resolve();
 
-  private constructor(
-    dir: string,
-    env: RootDatabase<Buffer, Buffer>,
-    meta: Database<string, string>,
-    last: Meta,
-  ) {
+  private constructor(dir: string, env: RootDatabase<Buffer, Buffer>) {
     this.#dir = dir;
     this.#env = env;
-    this.#metaTable = meta;
-    this.#committedMeta = last;
-    this.key = new OrderedTable(openTable(env, 'key'));
-    this.lease = new OrderedTable(openTable(env, 'lease'));
-    this.attachment = new OrderedTable(openTable(env, 'attachment'));
+    try {
+      this.#metaTable = openMetaTable(env);
+      this.key = new OrderedTable(openTable(env, 'key'));
+      this.lease = new OrderedTable(openTable(env, 'lease'));
+      this.attachment = new OrderedTable(openTable(env, 'attachment'));
+    } catch (error) {
+      throw openError(error, dir);
+    }
   }
 
   /**
@@ -109,33 +119,30 @@ export class Store {
    */
   static async open(dir: string, clusterId: bigint, kind?: SourceKind): Promise<Store> {
     try {
-      await mkdir(dir, { recursive: true, mode: 0o700 });
-      await checkStateFile(dir);
+      await makeDirectory(dir);
+      if (await checkStateFile(dir)) await rollBackUnflushed(dir);
+      const env = openFile(dir);
+      return await undoOnError(
+        () => new Store(dir, env).#recover(clusterId, kind),
+        () => env.close(),
+      );
     } catch (error) {
       throw error instanceof SyncerError ? error : writeError(error);
     }
-    const { env, meta } = openFile(dir);
-    let last: Meta;
-    try {
-      last = await readMeta(meta, clusterId, kind, dir);
-    } catch (error) {
-      // Do not close after a failed write: lmdb would wait forever for its flush.
-      if (error instanceof SyncerError) await env.close();
-      throw error;
-    }
-    const store = new Store(dir, env, meta, last);
-    try {
-      if (await store.#redo()) store.#committedMeta = await readMeta(meta, clusterId, kind, dir);
-      // After SIGKILL, lmdb shows transactions that were committed but not flushed, which a reboot
-      // would lose (`mdb_pick_meta`). They must be on disk before a caller relies on the position.
-      await store.#startFlush();
-      if (kind === 'watch') await store.#convertToRevisions(clusterId);
-      await store.flushed();
-      await recordStateSize(dir);
-    } catch (error) {
-      throw error instanceof SyncerError ? error : writeError(error);
-    }
-    return store;
+  }
+
+  async #recover(clusterId: bigint, kind: SourceKind | undefined): Promise<this> {
+    const read = (): Meta => readMeta(this.#metaTable, clusterId, kind, this.#dir);
+    this.#committedMeta = read();
+    const format =
+      this.#metaTable.get('format') ?? encodeFormat(clusterId.toString(16), kind ?? 'raft');
+    // Written even if unchanged: a killed process may have left its last meta page in the page cache.
+    await this.#transaction(() => this.#putMeta([['format', format]]));
+    if (await this.#redo()) this.#committedMeta = read();
+    if (kind === 'watch') await this.#convertToRevisions(clusterId);
+    await recordStateSize(this.#dir);
+    await syncDirectory(this.#dir);
+    return this;
   }
 
   /**
@@ -265,15 +272,7 @@ export class Store {
     );
     this.#isBulkLoading = false;
     await this.releaseMapped();
-    // lmdb's record of the last flushed transaction is still from before the load.
-    await this.#startFlush();
-    await this.flushed();
     await markSynced(this.#dir).catch(throwWriteError);
-  }
-
-  /** lmdb flushes only after a transaction, so this writes one. */
-  async #startFlush(): Promise<void> {
-    await this.#transaction(() => this.#metaTable.putSync('opened', new Date().toISOString()));
   }
 
   /**
@@ -311,39 +310,15 @@ export class Store {
    */
   async copyTo(dir: string): Promise<string> {
     try {
-      this.#copying = this.#copy(dir);
+      if (this.#failure !== undefined) throw this.#failure;
+      // Do not compact the copy: lmdb 3.5.6 aborts the process when a transaction frees many pages
+      // in a compacted file (`mdb_page_alloc`, "key.mv_size > 0").
+      this.#copying = this.#env.backup(dir, false);
       await this.#copying;
     } catch (error) {
       throw error instanceof SyncerError ? error : writeError(error);
     }
     return join(dir, 'data.mdb');
-  }
-
-  /**
-   * Flushes before copying. On another host, lmdb opens the last flushed transaction rather than
-   * the newest (`mdb_pick_meta`). That must not be older than the read transaction, since older
-   * pages may be overwritten during the copy.
-   */
-  async #copy(dir: string): Promise<void> {
-    const readTxn = this.#env.useReadTransaction();
-    try {
-      await this.flushed();
-      // Do not compact the copy: lmdb 3.5.6 aborts the process when a transaction frees many pages
-      // in a compacted file (`mdb_page_alloc`, "key.mv_size > 0").
-      await this.#env.backup(dir, false);
-    } finally {
-      readTxn.done();
-    }
-  }
-
-  /** Resolves when everything committed is on disk. Throws STATE_WRITE on failure. */
-  async flushed(): Promise<void> {
-    if (this.#failure !== undefined) throw this.#failure;
-    try {
-      await this.#env.flushed;
-    } catch (error) {
-      throw writeError(error);
-    }
   }
 
   /**
@@ -354,12 +329,12 @@ export class Store {
    */
   async releaseMapped(): Promise<void> {
     await this.#writing;
-    await this.flushed();
+    if (this.#failure !== undefined) throw this.#failure;
     try {
       await this.#env.close();
-      const { env, meta } = openFile(this.#dir, { noSync: this.#isBulkLoading });
+      const env = openFile(this.#dir, { ...SYNC_BEFORE_COMMIT, noSync: this.#isBulkLoading });
       this.#env = env;
-      this.#metaTable = meta;
+      this.#metaTable = openMetaTable(env);
       this.key.setDatabase(openTable(env, 'key'));
       this.lease.setDatabase(openTable(env, 'lease'));
       this.attachment.setDatabase(openTable(env, 'attachment'));
@@ -370,19 +345,13 @@ export class Store {
   }
 
   /**
-   * Flushes and closes the store. Does nothing after a failed commit, because lmdb would wait
-   * forever for its flush. Earlier commits are on disk by then.
+   * A store that has failed must be closed too. Otherwise the next `open` in this process would share
+   * its environment, which may refuse every transaction with MDB_PANIC.
    */
   async close(): Promise<void> {
-    if (this.#failure !== undefined) return;
-    await this.#copying?.catch(() => undefined);
-    await this.flushed();
+    await Promise.allSettled([this.#copying, this.#writing]);
     await this.#env.close();
-    try {
-      await recordStateSize(this.#dir);
-    } catch (error) {
-      throw writeError(error);
-    }
+    if (this.#failure === undefined) await recordStateSize(this.#dir).catch(throwWriteError);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -394,22 +363,27 @@ function throwWriteError(error: unknown): never {
   throw writeError(error);
 }
 
-interface OpenFile {
-  readonly env: RootDatabase<Buffer, Buffer>;
-  readonly meta: Database<string, string>;
+/**
+ * Earlier releases committed before they flushed. Unless told otherwise, lmdb trusts such a
+ * transaction until the next reboot, although a volume that was detached has lost its pages.
+ */
+async function rollBackUnflushed(dir: string): Promise<void> {
+  await openFile(dir, { safeRestore: true }).close();
 }
 
-/** Throws STATE_DAMAGED if lmdb cannot open the file. */
-function openFile(dir: string, { noSync } = { noSync: false }): OpenFile {
+/** Throws STATE_DAMAGED if lmdb cannot open the file, or STATE_WRITE if the disk fails. */
+function openFile(
+  dir: string,
+  sync: SyncOptions = SYNC_BEFORE_COMMIT,
+): RootDatabase<Buffer, Buffer> {
   try {
-    const env = open<Buffer, Buffer>({
+    return open<Buffer, Buffer>({
       path: dir,
       encoding: 'binary',
       keyEncoding: 'binary',
       maxDbs: 8,
       mapSize: MAP_BYTES,
-      noSync,
-      separateFlushed: true,
+      ...sync,
       // Pages that are adjacent in the tree are not adjacent in the file. If the file exceeds the
       // memory limit, read-ahead on each page fault evicts the pages that are needed next.
       noReadAhead: true,
@@ -418,15 +392,13 @@ function openFile(dir: string, { noSync } = { noSync: false }): OpenFile {
       eventTurnBatching: false,
       permissionsMode: 0o600,
     } as Parameters<typeof open>[0]) as RootDatabase<Buffer, Buffer>;
-    return { env, meta: env.openDB<string, string>({ name: 'meta', encoding: 'string' }) };
   } catch (error) {
-    throw new SyncerError(
-      'STATE_DAMAGED',
-      `could not open ${dir}: ${errorText(error)}`,
-      {},
-      { cause: error },
-    );
+    throw openError(error, dir);
   }
+}
+
+function openMetaTable(env: RootDatabase<Buffer, Buffer>): Database<string, string> {
+  return env.openDB<string, string>({ name: 'meta', encoding: 'string' });
 }
 
 function openTable(env: RootDatabase<Buffer, Buffer>, name: string): Database<Buffer, ByteString> {
@@ -437,18 +409,15 @@ function openTable(env: RootDatabase<Buffer, Buffer>, name: string): Database<Bu
   } as DatabaseOptions & { name: string });
 }
 
-async function readMeta(
+function readMeta(
   db: Database<string, string>,
   clusterId: bigint,
   kind: SourceKind | undefined,
   dir: string,
-): Promise<Meta> {
+): Meta {
   const id = clusterId.toString(16);
   const format = db.get('format');
-  if (format === undefined) {
-    await db.put('format', encodeFormat(id, kind ?? 'raft'));
-    return NEW_META;
-  }
+  if (format === undefined) return NEW_META;
   try {
     const { version, cluster, source = 'raft' } = JSON.parse(format) as StateFormat;
     const expected = source === 'raft' ? FORMAT_VERSION : NON_RAFT_FORMAT_VERSION;

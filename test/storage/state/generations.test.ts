@@ -187,7 +187,7 @@ test('discards a bulk load that was not synced, without opening its file', async
   await state.close();
 });
 
-test('keeps a finished bulk load, even if lmdb trusts only what it has flushed', async () => {
+test('keeps a finished bulk load', async () => {
   const state = await State.open(folder(), 5n);
   const store = await state.openGeneration(20);
   await store.bulkLoad(async () => {
@@ -197,8 +197,7 @@ test('keeps a finished bulk load, even if lmdb trusts only what it has flushed',
   });
   await store.close();
 
-  vi.stubEnv('LMDB_RESTORE', 'safe');
-  await using again = await state.openGeneration(20).finally(vi.unstubAllEnvs);
+  await using again = await state.openGeneration(20);
   expect([again.meta.position.index, String(again.key.get(KEY))]).toEqual([20, 'c']);
   await state.close();
 });

@@ -1,7 +1,6 @@
-import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
 import { open } from 'lmdb';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { isDiskFull } from '../../../src/base/errors/errors.ts';
@@ -49,7 +48,6 @@ test('a store keeps its data and accepts writes after releasing its mapped memor
 test('a store whose directory is removed while it is open fails and rejects further writes', async () => {
   const store = await Store.open(dir, 5n);
   await store.load(() => store.key.put('k' as ByteString, Buffer.from('v')));
-  await store.flushed();
   rmSync(dir, { recursive: true });
   // LMDB would create a new database if it could, so put a regular file at the path.
   writeFileSync(dir, 'no folder');
@@ -82,78 +80,53 @@ test('a copy of a store accepts a transaction that frees very many pages', async
  */
 const FLUSHED = { begin: 2_048, end: 4_096 };
 
-/**
- * Copies a store and changes the kernel boot ID recorded in it, so that LMDB sees a reboot. Returns
- * the copy's path.
- */
-function reboot(from: string): string {
-  const to = `${from}-rebooted`;
-  cpSync(from, to, { recursive: true });
-  const bootId = Buffer.alloc(8);
-  const [first = ''] = readFileSync('/proc/sys/kernel/random/boot_id', 'utf8').split('-');
-  bootId.writeBigInt64LE(BigInt(`0x${first}`));
-  const file = readFileSync(join(to, 'data.mdb'));
-  let at = file.indexOf(bootId);
-  expect(at).toBeGreaterThan(0);
-  for (; at >= 0 && at < 2 * FLUSHED.end; at = file.indexOf(bootId, at)) file.fill(1, at, at + 8);
-  writeFileSync(join(to, 'data.mdb'), file);
-  return to;
-}
-
 async function positionIn(path: string): Promise<number> {
   const store = await Store.open(path, 5n);
   await store.close();
   return store.meta.position.index;
 }
 
-test('a position that was visible after a SIGKILL and restart also survives a reboot', async () => {
+test.each([
+  { outcome: 'keeps a transaction that an earlier release has flushed', index: 9 },
+  {
+    outcome: 'drops a transaction that an earlier release has not flushed, even without a reboot',
+    index: 5,
+  },
+])('$outcome', async ({ index: lastFlushed }) => {
+  await (await Store.open(dir, 5n)).close();
   const file = join(dir, 'data.mdb');
-  const store = await Store.open(dir, 5n);
-  const commit = async (index: number): Promise<void> => {
-    await store.commit({ ...store.meta, position: { index, term: 1 } }, () => undefined);
-    await store.flushed();
-  };
-  await commit(5);
-  const flushed = readFileSync(file).subarray(FLUSHED.begin, FLUSHED.end);
-  await commit(9);
-  await store.close();
-  // Simulate a SIGKILL between the commit of entry 9 and its flush.
-  const killed = readFileSync(file);
-  killed.set(flushed, FLUSHED.begin);
-  writeFileSync(file, killed);
-  expect(await positionIn(reboot(dir))).toBe(5);
+  const env = open({ path: dir, overlappingSync: true });
+  const meta = env.openDB<string, string>({ name: 'meta', encoding: 'string' });
+  let flushed = Buffer.alloc(0);
+  for (const index of [5, 9]) {
+    await meta.put('position', JSON.stringify({ position: { index, term: 1 } }));
+    await env.flushed;
+    if (index === lastFlushed) flushed = readFileSync(file).subarray(FLUSHED.begin, FLUSHED.end);
+  }
+  await env.close();
+  writeFileSync(file, readFileSync(file).fill(flushed, FLUSHED.begin, FLUSHED.end));
 
-  const again = await Store.open(dir, 5n);
-  expect(again.meta.position.index).toBe(9);
-  rmSync(`${dir}-rebooted`, { recursive: true });
-  expect(await positionIn(reboot(dir))).toBe(9);
-  await again.close();
-  rmSync(`${dir}-rebooted`, { recursive: true });
+  const store = await Store.open(dir, 5n);
+  expect(store.meta.position.index).toBe(lastFlushed);
+  await store.commit({ ...store.meta, position: { index: 12, term: 1 } }, () => undefined);
+  await store.close();
+  expect(await positionIn(dir)).toBe(12);
 });
 
-test('a copy opened on another host has every commit that was visible when it started, flushed or not', async () => {
-  const store = await Store.open(dir, 5n);
-  const key = (i: number): ByteString => `k${i}` as ByteString;
-  const write = async (index: number, count: number): Promise<void> => {
-    await store.commit({ ...store.meta, position: { index, term: 1 } }, () => {
-      for (let i = 0; i < count; i += 1) store.key.put(key(i), Buffer.alloc(1_000, index));
+test('a copy that is made during a commit has matching data and position', async () => {
+  await using store = await Store.open(dir, 5n);
+  const write = (index: number): Promise<void> =>
+    store.commit({ ...store.meta, position: { index, term: 1 } }, () => {
+      for (let i = 0; i < 5_000; i += 1)
+        store.key.put(`k${i}` as ByteString, Buffer.alloc(1_000, index));
     });
-  };
-  const waitUntilVisible = async (index: number): Promise<void> => {
-    while (store.key.get(key(0))?.[0] !== index) await setImmediate();
-  };
-  await write(1, 5_000);
-  // The second write commits while the first is being flushed.
-  const writing = [write(2, 5_000)];
-  await waitUntilVisible(2);
-  writing.push(write(3, 1));
-  await waitUntilVisible(3);
+  await write(1);
   const copied = join(dir, 'copy');
   mkdirSync(copied);
-  await store.copyTo(copied);
-  await Promise.all(writing);
-  await store.close();
-  expect(await positionIn(reboot(copied))).toBe(3);
+  await Promise.all([write(2).then(() => write(3)), store.copyTo(copied)]);
+  await using copy = await Store.open(copied, 5n);
+  const values = [...copy.key.scan('' as ByteString, undefined)].map(([, value]) => value[0]);
+  expect(values).toEqual(Array(5_000).fill(copy.meta.position.index));
 });
 
 test('refuses a store in another format', async () => {
@@ -187,4 +160,6 @@ test('a write that fills the disk midway is reported as a full disk', {
   const store = await Store.open(disk.dataDir, 5n);
   const loading = store.load(() => store.key.put('k' as ByteString, Buffer.alloc(2 ** 21)));
   await expect(loading).rejects.toSatisfy(isDiskFull);
+  await store.close();
+  expect(readFileSync('/proc/self/maps', 'utf8')).not.toContain(disk.dataDir);
 });
