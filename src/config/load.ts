@@ -36,7 +36,7 @@ export const DEFAULT_VARIABLES: Readonly<Partial<Record<OptionName, string>>> = 
 export const SEARCH_ROOT_VARIABLE = 'ETCD_SYNCER_SEARCH_ROOT';
 
 /**
- * etcdctl's variables, by the option that means the same for the source. Only `init` reads them,
+ * etcdctl's variables, by the option that means the same for the source. The service never reads them,
  * because a shell's variables may name either cluster.
  */
 export const ETCDCTL_VARIABLES: Readonly<Partial<Record<OptionName, string>>> = {

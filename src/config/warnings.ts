@@ -42,7 +42,7 @@ function checkEtcdctlVariables(
   if (ignored.length === 0 || config.source === 'zookeeper') return [];
   const variables = ignored.map(({ variable }) => variable).join(', ');
   const flags = ignored.map(({ option }) => `--${option.flag}`).join(', ');
-  const text = `ignoring ${variables}, which only \`init\` reads: for the source, set ${flags}`;
+  const text = `ignoring ${variables}, which the service does not read: for the source, set ${flags}`;
   return [warning('environment', 'OPTION_IGNORED', text)];
 }
 

@@ -7,10 +7,10 @@ import { sourceCluster } from '../clusters/cluster.ts';
 import { type ClusterView, decidePrimary, unseen } from '../clusters/primary/decide.ts';
 import { readClusterView } from '../clusters/primary/read.ts';
 import type { Context } from '../config/context.ts';
+import { findListed, impliesTls, withScheme } from '../config/etcdctl.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
 import type { Config } from '../config/options.ts';
 import { readWhenCaughtUp } from '../etcd/client/catch-up.ts';
-import { urlOf } from '../etcd/client/endpoints.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { isEtcdError, unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { toId } from '../etcd/client/int64.ts';
@@ -164,7 +164,7 @@ function storedSourceId({ dataDir }: Config): Promise<bigint | undefined> {
 }
 
 /** Returns options whose source is the destination. */
-function swapSides(config: Config): Config {
+export function swapSides(config: Config): Config {
   if (config.mode === 'mirror') return reverseConfig(config);
   const { ca, cert, key } = clientFilesOf('dest', config);
   const { reversedEndpoints, ...login } = maySendSourceLogin(config)
@@ -184,11 +184,11 @@ async function inspectAt(
   endpoints: readonly string[],
   { source, destination }: Readonly<Record<Side, Context>>,
 ): Promise<ClusterFacts & Pick<LiveCluster, 'context'>> {
-  const urls = endpoints.map(urlOf);
   const lists = ({ config }: Context): boolean =>
-    config.sourceEndpoints.some(each => urls.includes(urlOf(each)));
+    endpoints.some(each => findListed(each, config.sourceEndpoints));
   const tryAs = async (side: Context): ReturnType<typeof inspectAt> => {
-    const context = { ...side, config: { ...side.config, sourceEndpoints: [...endpoints] } };
+    const sourceEndpoints = endpoints.map(each => inferScheme(each, side.config));
+    const context = { ...side, config: { ...side.config, sourceEndpoints } };
     return { ...(await inspect(context)), context };
   };
   if (lists(destination)) return await tryAs(destination);
@@ -198,6 +198,13 @@ async function inspectAt(
     if (lists(source) || destination.config.sourceEndpoints.length === 0) throw error;
     return await tryAs(destination).catch(() => Promise.reject(error));
   }
+}
+
+/** An endpoint without a scheme gets the configured one, or else the one that etcdctl would use. */
+function inferScheme(endpoint: string, config: Config): string {
+  const listed = findListed(endpoint, config.sourceEndpoints);
+  const usesTls = listed?.startsWith('https:') ?? impliesTls(config);
+  return usesTls ? withScheme(endpoint, true) : endpoint;
 }
 
 async function tryInspect(context: Context): Promise<Answer> {

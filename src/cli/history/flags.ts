@@ -22,6 +22,7 @@ export function addInputFlags(command: Command): Command {
     .option(
       '--endpoints <urls>',
       'client URLs of the cluster that clients use now (default: the primary of the configured pair)',
+      (urls: string, earlier?: string) => (earlier === undefined ? urls : `${earlier},${urls}`),
     )
     .addOption(
       new Option(
@@ -58,10 +59,18 @@ export function addInputFlags(command: Command): Command {
 
 /** Not a parser for commander, whose message would repeat a URL with a password in it. */
 export function endpointsOf({ endpoints }: InputFlags): readonly string[] | undefined {
-  if (endpoints === undefined) return undefined;
-  const parsed = list(endpoint).safeParse(endpoints.split(','));
+  return parseEndpoints(endpoints, '--endpoints');
+}
+
+/** @param from the flag or variable */
+export function parseEndpoints(
+  text: string | undefined,
+  from: string,
+): readonly string[] | undefined {
+  if (text === undefined) return undefined;
+  const parsed = list(endpoint).safeParse(text.trim().split(/\s*,\s*/));
   if (parsed.success) return parsed.data;
-  throw new SyncerError('CONFIG_INVALID', `--endpoints ${parsed.error.issues[0]?.message}`);
+  throw new SyncerError('CONFIG_INVALID', `${from} ${parsed.error.issues[0]?.message}`);
 }
 
 function parseVersion(text: string): string {

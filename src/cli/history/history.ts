@@ -2,8 +2,8 @@ import type { Command } from 'commander';
 import { formatEntries } from '../../base/util/units.ts';
 import { type ListItem, listHistory } from '../../history/list.ts';
 import { ALWAYS, type Selection } from '../../history/selection.ts';
-import { addOptions } from '../options/command-options.ts';
 import { printLines } from '../terminal/command-io.ts';
+import { addConnectionOptions } from './connection.ts';
 import { addInputFlags, type InputFlags } from './flags.ts';
 import { type HistoryInput, warnOfLaterWrites, withHistory } from './input.ts';
 import { printRawValue, type RawChoice, rawOption } from './raw.ts';
@@ -27,7 +27,7 @@ export function historyCommand(parent: Command): void {
     .addOption(rawOption())
     .option('--all-keys', 'print every key of a large request; --json always does')
     .option('--json', 'print one JSON object per line; the last has the type "end"');
-  addOptions(addInputFlags(command), 'history')
+  addConnectionOptions(addInputFlags(command), 'history')
     .addHelpText('after', EXAMPLES)
     .action((flags: HistoryFlags) => {
       const selection = selectionOf(flags);

@@ -7,9 +7,10 @@ import type { Target } from '../../history/replay/target.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
 import { ENDED_LEASE_TTL, type Restored, restore } from '../../history/restore/restore.ts';
 import { requireCreatable } from '../../storage/snapshot/new-file.ts';
-import { addOptions, parseCount } from '../options/command-options.ts';
+import { parseCount } from '../options/command-options.ts';
 import { printResult } from '../terminal/command-io.ts';
 import { parseMembers, restoreCommands, type StandbyMember } from '../terminal/shell-commands.ts';
+import { addConnectionOptions } from './connection.ts';
 import { addInputFlags, type InputFlags } from './flags.ts';
 import { describeUncertainty, type HistoryInput, warnOfLaterWrites, withHistory } from './input.ts';
 import { parseTime } from './parse-time.ts';
@@ -54,7 +55,9 @@ export function restoreCommand(parent: Command): void {
       parseMembers,
     )
     .option('--json', 'print a JSON object');
-  addOptions(addInputFlags(command), 'history').addHelpText('after', EXAMPLES).action(runRestore);
+  addConnectionOptions(addInputFlags(command), 'history')
+    .addHelpText('after', EXAMPLES)
+    .action(runRestore);
 }
 
 async function runRestore(flags: RestoreFlags): Promise<void> {

@@ -58,11 +58,6 @@ export function selectionOf(flags: SelectionFlags, nameOf?: Mapping): Selection 
   const { revisions, since, until, user, deletes } = flags;
   if (since !== undefined && until !== undefined && since > until)
     throw new SyncerError('CONFIG_INVALID', '--since is later than --until');
-  // As etcdctl's login, the value would contain a password.
-  if (user?.some(name => name.includes(':'))) {
-    const text = '--user selects writes by a name without a colon. To log in, use --source-user';
-    throw new SyncerError('CONFIG_INVALID', text);
-  }
   const hasTimes = since !== undefined || until !== undefined;
   return {
     isSelected: selectedKeys(flags, nameOf),

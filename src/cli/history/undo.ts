@@ -13,8 +13,9 @@ import { type KeyAction, Undo } from '../../history/undo/undo.ts';
 import { isOriginOf } from '../../pair/live-cluster.ts';
 import { planFromCluster } from '../../pair/recent-writes.ts';
 import { checkpointKeysOf, findMapping, requireUnmirrored } from '../../pair/undo-mapping.ts';
-import { addOptions, parseClusterId } from '../options/command-options.ts';
+import { parseClusterId } from '../options/command-options.ts';
 import { printLines } from '../terminal/command-io.ts';
+import { addConnectionOptions } from './connection.ts';
 import { addInputFlags, endpointsOf, type InputFlags } from './flags.ts';
 import { describeLag, type HistoryInput, isRecordedFrom, withHistory } from './input.ts';
 import { describeUnsearched } from './report.ts';
@@ -49,7 +50,7 @@ export function undoCommand(parent: Command): void {
       parseClusterId,
     )
     .option('--json', 'print a JSON object');
-  addOptions(addInputFlags(command), 'undo')
+  addConnectionOptions(addInputFlags(command), 'undo')
     .addHelpText('after', EXAMPLES)
     .hook('preAction', () => requireBounds(command))
     .action((flags: UndoFlags) => {

@@ -83,6 +83,7 @@ function addFoundOptions(commander: Commander): void {
     flags,
     environment: process.env,
     effect: effectOf(commander),
+    isPairOptional: commander.options.some(({ long }) => long === '--from-cluster'),
     tell: text => {
       for (const line of text.split('\n'))
         commander.configureOutput().writeErr?.(`${printable(line)}\n`);
@@ -101,7 +102,15 @@ function addFoundOptions(commander: Commander): void {
 function inputFlagsOf(flags: Record<string, unknown>): readonly string[] {
   const { fromCluster, fromWal, snapshot, endpoints } = flags;
   const urls = withoutSecret(OPTIONS.sourceEndpoints, endpoints);
-  const values = { 'from-wal': fromWal, snapshot, endpoints: urls };
+  const values = {
+    'from-wal': fromWal,
+    snapshot,
+    'bump-revision': flags.bumpRevision,
+    'etcd-version': flags.etcdVersion,
+    'work-dir': flags.workDir,
+    endpoints: urls,
+    'insecure-transport': flags.insecureTransport,
+  };
   return [
     ...(fromCluster === true ? ['--from-cluster'] : []),
     ...Object.entries(values).flatMap(([flag, value]) =>

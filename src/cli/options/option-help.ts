@@ -13,6 +13,7 @@ const FULL_FOOTER = `
 Options outside the "Options:" list can also be set in the --config file, or by an environment variable such as
 ${environmentName('data-dir')} for --data-dir.`;
 const SHORT_FOOTER = '\nUse --help-all to list every option.';
+const CLUSTER_FLAGS = 'from-cluster endpoints cacert cert source-pki source-user';
 
 /**
  * The flags that --help shows, besides --config and --data-dir. A command that is not listed shows
@@ -27,9 +28,9 @@ const COMMON_FLAGS: Readonly<Record<string, string>> = {
   check: 'only-prefix sample max-load repair yes json',
   promote: 'dry-run accept-loss rehearsal undo standby-only json',
   release: 'dry-run yes json source-peers',
-  history: 'from-cluster endpoints revisions since until user deletes key prefix values json',
-  undo: 'from-cluster endpoints revisions since user key prefix namespace apply json',
-  restore: 'from-cluster endpoints snapshot revision time out json',
+  history: `${CLUSTER_FLAGS} revisions since until user deletes key prefix namespace values json`,
+  undo: `${CLUSTER_FLAGS} revisions since user deletes key prefix namespace apply json`,
+  restore: `${CLUSTER_FLAGS} snapshot revision time out json`,
 };
 
 /** Returns undefined for a command's own option, which may have the name of a shared one. */

@@ -1,9 +1,7 @@
-import { createInterface } from 'node:readline';
-import { Writable } from 'node:stream';
-import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { type InitFlags, MissingInput, type Question } from '../../init/request.ts';
 import type { Terminal } from '../terminal/confirm.ts';
+import { readLine } from '../terminal/read-line.ts';
 
 /**
  * Repeats `attempt` with the answer to each question that it raises. Without a terminal, the error
@@ -32,24 +30,4 @@ async function ask(question: Question, terminal: Terminal): Promise<string | boo
   if (question.kind === 'secret') return await readLine(`${text} `, terminal, false);
   if (question.kind === 'text') return (await readLine(`${text} `, terminal, true)).trim();
   return /^y(es)?$/i.test((await readLine(`${text} [y/N] `, terminal, true)).trim());
-}
-
-/** Throws INTERRUPTED after Ctrl-C or Ctrl-D. */
-async function readLine(
-  prompt: string,
-  { input, output }: Terminal,
-  echoes: boolean,
-): Promise<string> {
-  const silence = new Writable({ write: (_chunk, _encoding, done) => done() });
-  // This turns off the terminal's own echo, so it must come before the prompt.
-  const lines = createInterface({ input, output: echoes ? output : silence, terminal: true });
-  if (!echoes) output.write(prompt);
-  const line = await new Promise<string | undefined>(resolve => {
-    lines.once('close', () => resolve(undefined));
-    lines.question(prompt, resolve);
-  });
-  lines.close();
-  if (!echoes || line === undefined) output.write('\n');
-  if (line === undefined) throw new SyncerError('INTERRUPTED', 'no answer: nothing was written');
-  return line;
 }

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { createLogger, type Logger } from '../../base/logger.ts';
+import { printable } from '../../base/util/printable.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
 import { type AdminConfig, openRunning, type RunningSyncer } from '../../server/admin-client.ts';
 import { sendProgressTo } from './progress.ts';
@@ -32,6 +33,10 @@ export function printResult(
   text: () => string,
 ): void {
   process.stdout.write(json === true ? `${JSON.stringify(object, null, 2)}\n` : runnable(text()));
+}
+
+export function printNote(text: string): void {
+  process.stderr.write(`note: ${runnable(text).split('\n').map(printable).join('\n')}\n`);
 }
 
 /** Prints any number of lines, no faster than they are read. */

@@ -64,7 +64,7 @@ function directoryAt(
   return file ? { ...found, isTrusted: true, options: options ?? file.options } : found;
 }
 
-function isUnusedExample({ options }: Candidate): boolean {
+export function isUnusedExample({ options }: Candidate): boolean {
   if (options === undefined || existsSync(options.dataDir.path)) return false;
   return describeClusters(options) === EXAMPLE_CLUSTERS;
 }

@@ -1,10 +1,10 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { type GivenFlags, loadConfig } from '../../config/load.ts';
-import { environmentName, OPTIONS, type OptionName } from '../../config/options.ts';
+import { type Config, environmentName, OPTIONS, type OptionName } from '../../config/options.ts';
 import { PACKAGED_CONFIG } from '../../config/systemd.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { isTrustedFile, realPathOf } from './access.ts';
-import { fileAt, findCandidates } from './candidates.ts';
+import { fileAt, findCandidates, isUnusedExample } from './candidates.ts';
 import { type Candidate, choose, describeChoice, describeUnused } from './choose.ts';
 
 /* Finds the options for a command whose flags and variables do not say which clusters are meant. */
@@ -24,6 +24,8 @@ export interface Search {
   readonly effect: 'reads' | 'changes' | 'starts';
   /** Receives warnings, and the name of a pair that is about to be changed. */
   readonly tell: (text: string) => void;
+  /** True for a command that works without a pair, and so has no use for the packages' example. */
+  readonly isPairOptional?: boolean;
   readonly packagedConfig?: string;
 }
 
@@ -46,7 +48,9 @@ export function findOptions(search: Search): GivenFlags {
     return usesDefaults ? {} : optionsFor(named, [fileAt(packagedConfig)], search);
   if (effect === 'starts' || (usesDefaults && effect === 'reads')) return {};
 
-  const candidates = findCandidates(environment, packagedConfig);
+  const candidates = findCandidates(environment, packagedConfig).filter(
+    each => !(search.isPairOptional && isUnusedExample(each)),
+  );
   for (const { kind, path, isTrusted, options } of candidates)
     if (kind === 'file' && isTrusted && options === undefined) checkFile(path, search);
   const { chosen, warning } = choose(candidates, effect === 'reads');
@@ -62,6 +66,16 @@ export function findOptions(search: Search): GivenFlags {
   // The unit's stored options name copies of the secret files, which only the service can read.
   if (packaged && isFileOf(chosen.path, packaged)) return { config: packagedConfig };
   return { dataDir: chosen.path, ...optionsFor(chosen.path, candidates, search) };
+}
+
+/** Returns the options of every pair on this host, and in `dataDir`, that no other user can change. */
+export function trustedConfigs(dataDir: DataDir, environment: NodeJS.ProcessEnv): Config[] {
+  const trusted = findCandidates(environment, PACKAGED_CONFIG).filter(each => each.isTrusted);
+  const files = trusted.filter(each => each.kind === 'file' && !isUnusedExample(each));
+  const folders = trusted.flatMap(({ kind, path }) => (kind === 'file' ? [] : new DataDir(path)));
+  // The files come first, because the unit's stored options name secrets that only it can read.
+  const all = [...files, ...[dataDir, ...folders].map(({ options }) => fileAt(options.path))];
+  return all.flatMap(({ isTrusted, options }) => (isTrusted && options ? options : []));
 }
 
 /** True if the default data directory or port leads to the candidate. */

@@ -1,0 +1,67 @@
+import { ETCDCTL_VARIABLES, passwordVariable } from './load.ts';
+import type { Config } from './options.ts';
+
+/* How etcdctl reads its endpoints and variables. */
+
+export const ETCDCTL_DEFAULT_ENDPOINT = '127.0.0.1:2379';
+
+/** The variables that decide where and how etcdctl connects, including the unsupported ones. */
+export const CONNECTION_VARIABLES: readonly string[] = [
+  ...Object.values(ETCDCTL_VARIABLES),
+  'ETCDCTL_PASSWORD',
+  'ETCDCTL_INSECURE_TRANSPORT',
+  'ETCDCTL_INSECURE_SKIP_TLS_VERIFY',
+  'ETCDCTL_DISCOVERY_SRV',
+];
+
+export type Credentials = Partial<
+  Pick<Config, 'sourceCacert' | 'sourceCert' | 'sourceKey' | 'sourceUser' | 'sourcePasswordFile'>
+>;
+
+/** As in etcdctl, certificates imply TLS for an endpoint without a scheme. */
+export function impliesTls({ sourceCacert, sourceCert }: Credentials): boolean {
+  return (sourceCacert ?? sourceCert) !== undefined;
+}
+
+export function withScheme(endpoint: string, usesTls: boolean): string {
+  return endpoint.includes('://') ? endpoint : `${usesTls ? 'https' : 'http'}://${endpoint}`;
+}
+
+/** Returns the item of `listed` that `endpoint` means. Without a scheme, it matches either one. */
+export function findListed(endpoint: string, listed: readonly string[]): string | undefined {
+  const urls = [withScheme(endpoint, false), withScheme(endpoint, true)];
+  return listed.find(each => urls.includes(withScheme(each, false)));
+}
+
+/**
+ * Returns what etcdctl's variables add to the given credentials, and the names of those variables.
+ *
+ * @param hasAllFiles true if no certificate file may be added
+ */
+export function inheritCredentials(
+  given: Credentials,
+  environment: NodeJS.ProcessEnv,
+  hasAllFiles: boolean,
+): { readonly added: Credentials; readonly used: readonly string[] } {
+  const added: Partial<Record<keyof Credentials, string>> = {};
+  const used: string[] = [];
+  const files = hasAllFiles ? [] : (['sourceCacert', 'sourceCert', 'sourceKey'] as const);
+  for (const name of [...files, 'sourceUser'] as const) {
+    const variable = ETCDCTL_VARIABLES[name] ?? '';
+    const value = environment[variable];
+    if (!value || given[name] !== undefined) continue;
+    added[name] = value;
+    used.push(variable);
+  }
+  const { ETCDCTL_USER: owner, ETCDCTL_PASSWORD: password } = environment;
+  const user = given.sourceUser ?? added.sourceUser;
+  const hasOwnPassword =
+    user?.includes(':') ||
+    given.sourcePasswordFile !== undefined ||
+    (given.sourceUser !== undefined && passwordVariable('source', environment) !== undefined);
+  if (!user || !password || hasOwnPassword || (owner && owner !== user)) return { added, used };
+  return {
+    added: { ...added, sourceUser: `${user}:${password}` },
+    used: [...used, 'ETCDCTL_PASSWORD'],
+  };
+}
