@@ -6,11 +6,11 @@ import {
 } from 'node:http';
 import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { pipeline } from 'node:stream/promises';
-import type { ConnectionOptions } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
 import { lookup } from '../base/net/lookup.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
+import { clientOptions } from '../base/tls/tls-context.ts';
 import { MemberPaths } from './member-paths.ts';
 import { PeerDirectory } from './peer-directory.ts';
 import type { PeerMember, PeerResponse, TransportIdentity } from './types.ts';
@@ -214,17 +214,12 @@ export class PeerHttp {
     // Unlike `setTimeout`, this option also covers connecting.
     const dedicated = { ...options, agent: false, timeout: UPLOAD_IDLE_MS };
     if (url.startsWith('https:')) {
-      const tlsOptions = this.#currentTlsOptions();
+      const tlsOptions = clientOptions(this.#tls.material);
       if (!pooled) return httpsRequest(url, { ...dedicated, ...tlsOptions });
       this.#https ??= new HttpsAgent({ keepAlive: true, timeout: IDLE_MS, ...tlsOptions });
       return httpsRequest(url, { ...options, agent: this.#https });
     }
     return httpRequest(url, pooled ? { ...options, agent: this.#http } : dedicated);
-  }
-
-  #currentTlsOptions(): ConnectionOptions {
-    const { material, secureContext } = this.#tls;
-    return { secureContext, checkServerIdentity: material.checkServerIdentity };
   }
 }
 

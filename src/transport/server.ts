@@ -1,5 +1,4 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { createServer as createSecureServer } from 'node:https';
 import type { TLSSocket } from 'node:tls';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
@@ -11,6 +10,7 @@ import type { Logger } from '../base/logger.ts';
 import { remoteAddressOf } from '../base/net/addresses.ts';
 import { listenOnUrl } from '../base/net/listen.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
+import { createHttpsServer } from '../base/tls/tls-context.ts';
 import { alertOf, isAlert } from '../base/tls/tls-probe.ts';
 import { type AllowedPeers, commonNameOf, isAllowedPeer } from './allowed-peers.ts';
 import type { TransportEvents } from './types.ts';
@@ -188,18 +188,13 @@ export class PeerServer {
       throw new SyncerError('TLS_FILES', `${url.href} requires a certificate and key`);
     }
     const isMutual = material.ca !== undefined;
-    const server = createSecureServer({
+    const server = createHttpsServer(this.#tls, {
       ...SERVER_OPTIONS,
-      ...material,
-      requestCert: isMutual,
       rejectUnauthorized: isMutual,
     });
     server.on('secureConnection', socket => this.#checkCertificate(socket));
     server.on('tlsClientError', (error, socket) => this.#onTlsError(error, socket));
-    this.#tls.onChange(() => {
-      this.#refusals.reset();
-      server.setSecureContext(this.#tls.material);
-    });
+    this.#tls.onChange(() => this.#refusals.reset());
     return server;
   }
 }

@@ -1,8 +1,8 @@
 // @module-tag nightly
 
-import { readFileSync } from 'node:fs';
-import { createSecureContext } from 'node:tls';
 import { expect, test } from 'vitest';
+import { clientOptions } from '../../src/base/tls/tls-context.ts';
+import { loadTlsFiles } from '../../src/base/tls/tls-files.ts';
 import { isGatewayAt } from '../../src/gateway/forwarding/loop-probe.ts';
 import { addressOf } from '../../src/gateway/settings.ts';
 import { availableReleases } from '../kit/binaries.ts';
@@ -23,11 +23,7 @@ test.for(await availableReleases())(
       `--trusted-ca-file=${ca}`,
     ];
     const ctlFlags = [`--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`];
-    const secure = createSecureContext({
-      ca: authority.pem,
-      cert: readFileSync(cert),
-      key: readFileSync(key),
-    });
+    const secure = clientOptions(await loadTlsFiles({ ca, cert, key }));
     for (const tls of [undefined, secure]) {
       await using cluster = await EtcdCluster.start({
         programs,

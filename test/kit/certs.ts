@@ -1,4 +1,4 @@
-import { generateKeyPair, KeyObject, webcrypto } from 'node:crypto';
+import { generateKeyPair, KeyObject, type KeyPairKeyObjectResult, webcrypto } from 'node:crypto';
 import { mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { isIP } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -27,6 +27,8 @@ export interface CertificateOptions {
   readonly days?: number;
   /** Extended key usages; defaults to both. */
   readonly uses?: readonly ('serverAuth' | 'clientAuth')[];
+  /** Defaults to a new P-256 pair. */
+  readonly keys?: KeyPairKeyObjectResult;
 }
 
 /** An in-memory certificate authority. */
@@ -47,18 +49,21 @@ export class Authority {
     this.#certificate = certificate;
   }
 
-  static async create(name: string): Promise<Authority> {
+  /** Creates a root CA, or with `parent` an intermediate one. */
+  static async create(name: string, parent?: Authority, days = 90): Promise<Authority> {
     const keys = (await webcrypto.subtle.generateKey(ALGORITHM, true, [
       'sign',
       'verify',
     ])) as webcrypto.CryptoKeyPair;
-    const certificate = await x509.X509CertificateGenerator.createSelfSigned({
+    const certificate = await x509.X509CertificateGenerator.create({
       serialNumber: serial(),
-      name: `CN=${name}`,
+      subject: `CN=${name}`,
+      issuer: `CN=${parent?.name ?? name}`,
       notBefore: new Date(Date.now() - 30 * DAY_MS),
-      notAfter: new Date(Date.now() + 90 * DAY_MS),
+      notAfter: new Date(Date.now() + days * DAY_MS),
       signingAlgorithm: ALGORITHM,
-      keys,
+      publicKey: keys.publicKey,
+      signingKey: (parent === undefined ? keys : parent.#keys).privateKey,
       extensions: [
         new x509.BasicConstraintsExtension(true, undefined, true),
         new x509.KeyUsagesExtension(
@@ -79,7 +84,8 @@ export class Authority {
   async issue(options: CertificateOptions): Promise<{ cert: string; key: string }> {
     const { name, hosts = ['127.0.0.1', 'localhost'], days = 60 } = options;
     const { uses = ['serverAuth', 'clientAuth'] } = options;
-    const { publicKey, privateKey } = await newKeyPair('ec', { namedCurve: 'P-256' });
+    const { publicKey, privateKey } =
+      options.keys ?? (await newKeyPair('ec', { namedCurve: 'P-256' }));
     const certificate = await x509.X509CertificateGenerator.create({
       serialNumber: serial(),
       subject: `CN=${name}`,
@@ -87,7 +93,7 @@ export class Authority {
       notBefore: new Date(Date.now() - 20 * DAY_MS),
       notAfter: new Date(Date.now() + days * DAY_MS),
       signingAlgorithm: ALGORITHM,
-      publicKey: await importPublic(publicKey),
+      publicKey: publicKey.export({ type: 'spki', format: 'der' }),
       signingKey: this.#keys.privateKey,
       extensions: [
         new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
@@ -156,11 +162,4 @@ export class CertificateFolder {
 
 function serial(): string {
   return Buffer.from(webcrypto.getRandomValues(new Uint8Array(8))).toString('hex');
-}
-
-async function importPublic(key: KeyObject): Promise<webcrypto.CryptoKey> {
-  const spki = key.export({ type: 'spki', format: 'der' });
-  return (await webcrypto.subtle.importKey('spki', spki, ALGORITHM, true, [
-    'verify',
-  ])) as webcrypto.CryptoKey;
 }

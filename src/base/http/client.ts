@@ -4,6 +4,7 @@ import { isErrorCode } from '../errors/error-codes.ts';
 import { errorText, SyncerError } from '../errors/errors.ts';
 import { lookup } from '../net/lookup.ts';
 import type { TlsSource } from '../tls/tls.ts';
+import { clientOptions } from '../tls/tls-context.ts';
 
 const TIMEOUT_MS = 5_000;
 const MAX_RESPONSE_BYTES = 16 * 1024 * 1024;
@@ -83,10 +84,7 @@ function send(url: string, options: CallOptions): Promise<IncomingMessage> {
   return new Promise((resolve, reject) => {
     const request =
       target.protocol === 'https:'
-        ? secureRequest(target, {
-            ...common,
-            ...(tls && { ...tls.material, secureContext: tls.secureContext }),
-          })
+        ? secureRequest(target, { ...common, ...clientOptions(tls?.material) })
         : plainRequest(target, { ...common, socketPath });
     request.setTimeout(timeoutMs, () =>
       request.destroy(new NoResponse(`no response within ${timeoutMs / 1_000} s`)),

@@ -2,6 +2,7 @@ import { connect, isIP } from 'node:net';
 import { Duplex } from 'node:stream';
 import { connect as connectTls } from 'node:tls';
 import { lookup } from '../net/lookup.ts';
+import { contextOptions } from './tls-context.ts';
 import type { TlsMaterial } from './tls-files.ts';
 import { PROBE_TIMEOUT_MS, targetOf } from './tls-probe.ts';
 
@@ -35,7 +36,7 @@ export function fetchClientAuthorities(
   });
   const tls = connectTls({
     socket: tap,
-    ...material,
+    ...contextOptions(material),
     ...(isIP(host) === 0 ? { servername: host } : {}),
     maxVersion: 'TLSv1.2',
     // No data is sent.

@@ -1,10 +1,12 @@
 import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
-import { createSecureContext, type PeerCertificate } from 'node:tls';
+import { createSecureContext } from 'node:tls';
 import { errorText, SyncerError } from '../errors/errors.ts';
+import { certificateBlocks } from './pem.ts';
+import { contextOptions, type TlsMaterial } from './tls-context.ts';
 import { checkServerIdentity } from './tls-names.ts';
 
-const CERTIFICATE = /-----BEGIN CERTIFICATE-----[\s\S]+?-----END CERTIFICATE-----/g;
+export type { TlsMaterial } from './tls-context.ts';
 
 /**
  * Paths of PEM files. As with etcd's peers, one key pair serves both inbound and outbound
@@ -24,16 +26,6 @@ export function hasTlsFiles({ ca, cert, key }: TlsFiles): boolean {
 
 export function areSameTlsFiles(a: TlsFiles, b: TlsFiles): boolean {
   return a.ca === b.ca && a.cert === b.cert && a.key === b.key;
-}
-
-/** The contents of the files, as options for Node.js's TLS functions. */
-export interface TlsMaterial {
-  readonly ca?: Buffer;
-  readonly cert?: Buffer;
-  readonly key?: Buffer;
-  readonly minVersion: 'TLSv1.2';
-  /** Returns an error unless the server's certificate is valid for the host that was dialed. */
-  readonly checkServerIdentity: (host: string, certificate: PeerCertificate) => Error | undefined;
 }
 
 /** A configured certificate that has expired or is not valid yet. */
@@ -68,7 +60,6 @@ export async function loadTlsFiles(files: TlsFiles): Promise<TlsMaterial> {
   const authorities = ca === undefined ? undefined : await readPem(ca);
   const trusted = ca === undefined ? [] : certificatesOf(authorities ?? Buffer.alloc(0), ca);
   const material = {
-    minVersion: 'TLSv1.2' as const,
     checkServerIdentity: checkIdentityUnlessPinned(trusted),
     ...(authorities === undefined ? {} : { ca: authorities }),
     ...(cert === undefined ? {} : { cert: await readPem(cert) }),
@@ -83,7 +74,7 @@ export async function loadTlsFiles(files: TlsFiles): Promise<TlsMaterial> {
     }
   }
   try {
-    createSecureContext(material);
+    createSecureContext(contextOptions(material));
   } catch (error) {
     throw filesError(`${cert ?? ca}: ${errorText(error)}`, error);
   }
@@ -118,7 +109,7 @@ export function findExpiredCertificates(
   return pairs.flatMap(([file, pem]) => {
     if (file === undefined || pem === undefined) return [];
     return certificatesOf(pem, file)
-      .filter(each => nowMs < Date.parse(each.validFrom) || nowMs > Date.parse(each.validTo))
+      .filter(each => !isValidAt(each, nowMs))
       .map(each => ({
         file,
         subject: subjectOf(each),
@@ -128,12 +119,16 @@ export function findExpiredCertificates(
   });
 }
 
+export function isValidAt({ validFrom, validTo }: X509Certificate, nowMs: number): boolean {
+  return Date.parse(validFrom) <= nowMs && nowMs <= Date.parse(validTo);
+}
+
 /**
  * Parses all certificates in a PEM file. Throws TLS_FILES if there are none, or if one is
  * malformed.
  */
 export function certificatesOf(pem: Buffer, path: string): X509Certificate[] {
-  const blocks = pem.toString('latin1').match(CERTIFICATE) ?? [];
+  const blocks = certificateBlocks(pem);
   if (blocks.length === 0) throw filesError(`${path} contains no certificate`);
   return blocks.map((block, i) => {
     try {

@@ -5,9 +5,12 @@ import { connect, type TLSSocket } from 'node:tls';
 import { errorText, SyncerError, systemCode } from '../errors/errors.ts';
 import { lookup } from '../net/lookup.ts';
 import { describeUsageRestriction, isValidForClientAddress } from './own-certificate.ts';
+import { clientOptions } from './tls-context.ts';
 import {
   certificatesOf,
+  findExpiredCertificates,
   issuerOf,
+  isValidAt,
   subjectOf,
   type TlsFiles,
   type TlsMaterial,
@@ -97,8 +100,7 @@ export async function probeTls(
   const presented = `${url} presents a certificate for ${subject}, issued by ${issuer}`;
   if (result.verifyError !== undefined) {
     if (EXPIRED.test(result.verifyError)) {
-      const { validFrom, validTo } = result.certificate ?? {};
-      const text = `${presented}, which is only valid from ${validFrom} to ${validTo}`;
+      const text = `${presented}, ${describeExpired(result.certificate, files, material)}`;
       return new SyncerError('TLS_EXPIRED', text, details);
     }
     if (NAME_MISMATCH.test(result.verifyError)) {
@@ -183,7 +185,7 @@ function handshake(target: ProbeTarget, material: TlsMaterial): Promise<Handshak
       host,
       port,
       lookup,
-      ...material,
+      ...clientOptions(material),
       ...(isIP(host) === 0 ? { servername: host } : {}),
       ALPNProtocols: ['h2', 'http/1.1'],
       // The certificate is only inspected, and no data is sent.
@@ -259,6 +261,21 @@ export function isAlert(error: unknown): boolean {
 /** Extracts the alert from OpenSSL's error text, or returns just 'alert' if it names none. */
 export function alertOf(text: string): string {
   return /alert [a-z ]+/i.exec(text)?.[0] ?? 'alert';
+}
+
+/** OpenSSL gives the same reason whichever certificate of the chain has expired. */
+function describeExpired(
+  certificate: X509Certificate | undefined,
+  { ca }: TlsFiles,
+  material: TlsMaterial,
+): string {
+  const nowMs = Date.now();
+  if (certificate !== undefined && !isValidAt(certificate, nowMs))
+    return `which is only valid from ${certificate.validFrom} to ${certificate.validTo}`;
+  const listed = findExpiredCertificates({ ca }, material, nowMs).map(
+    ({ subject, from, until }) => `${subject} in ${ca} is only valid from ${from} to ${until}`,
+  );
+  return ['but a CA in its chain has expired or is not valid yet', ...listed].join('; ');
 }
 
 function describeUntrusted(

@@ -1,6 +1,5 @@
 import { stat } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { createSecureContext, type SecureContext } from 'node:tls';
 import { errorText, isAbort, SyncerError, toSyncerError } from '../errors/errors.ts';
 import type { Logger } from '../logger.ts';
 import {
@@ -40,7 +39,6 @@ export class TlsSource {
   readonly #onChange: (() => void)[] = [];
   readonly #probed = new Map<string, { atMs: number; finding: Promise<SyncerError | undefined> }>();
   #material: TlsMaterial;
-  #secureContext: SecureContext | undefined;
   #stamp: string;
   #lastLoggedError = '';
   #timer: NodeJS.Timeout | undefined;
@@ -79,12 +77,6 @@ export class TlsSource {
     return this.#material;
   }
 
-  /** Without a shared context, Node.js parses the certificates and the key for each connection. */
-  get secureContext(): SecureContext {
-    this.#secureContext ??= createSecureContext(this.#material);
-    return this.#secureContext;
-  }
-
   /** Describes the certificate that etcd-syncer presents, including any usage restriction. */
   get certificateDescription(): string {
     return describeOwnCertificate(this.#files, this.#material);
@@ -105,7 +97,6 @@ export class TlsSource {
       const stamp = await stampOf(this.#files);
       if (stamp === this.#stamp) return;
       this.#material = await loadTlsFiles(this.#files);
-      this.#secureContext = undefined;
       this.#stamp = stamp;
       this.#lastLoggedError = '';
       this.#probed.clear();

@@ -1,6 +1,13 @@
-import { type ChannelCredentials, Client, connectivityState, credentials } from '@grpc/grpc-js';
-import type { TlsMaterial, TlsSource } from '../../base/tls/tls.ts';
-import { checkServerIdentity } from '../../base/tls/tls-names.ts';
+import { isIP } from 'node:net';
+import {
+  type ChannelCredentials,
+  Client,
+  connectivityState,
+  credentials,
+  experimental,
+} from '@grpc/grpc-js';
+import type { TlsSource } from '../../base/tls/tls.ts';
+import { clientOptions } from '../../base/tls/tls-context.ts';
 import { grpcTarget } from './grpc-resolver.ts';
 
 /**
@@ -13,6 +20,11 @@ const KEEPALIVE_TIMEOUT_MS = 3_000;
 const SHUFFLE_ADDRESSES = JSON.stringify({
   loadBalancingConfig: [{ pick_first: { shuffleAddressList: true } }],
 });
+/**
+ * grpc-js always sends a TLS server name, and Node.js 26 refuses an IP address as one. The
+ * certificate must still name the address.
+ */
+const NO_SERVER_NAME = 'ip-address.invalid';
 /** Larger responses are rejected before memory is allocated for them. */
 export const MAX_RECEIVE_BYTES = 128 * 1024 * 1024;
 /**
@@ -124,7 +136,8 @@ export class Endpoints {
     this.#createdMs[this.#current] = performance.now();
     const { host, protocol } = addressOf(endpoint);
     const isSecure = protocol === 'https';
-    const security = isSecure ? this.#secureCredentials() : credentials.createInsecure();
+    const name = experimental.splitHostPort(host)?.host ?? host;
+    const security = isSecure ? secureCredentials(name, this.#tls) : credentials.createInsecure();
     return new Client(grpcTarget(host), security, {
       'grpc.keepalive_time_ms': KEEPALIVE_MS,
       'grpc.keepalive_timeout_ms': KEEPALIVE_TIMEOUT_MS,
@@ -138,16 +151,16 @@ export class Endpoints {
       // Otherwise a new client would reuse its predecessor's connection.
       'grpc.use_local_subchannel_pool': 1,
       'grpc.service_config': SHUFFLE_ADDRESSES,
+      ...(isIP(name) !== 0 && { 'grpc.ssl_target_name_override': NO_SERVER_NAME }),
     });
   }
+}
 
-  #secureCredentials(): ChannelCredentials {
-    const material: Partial<TlsMaterial> | undefined = this.#tls?.material;
-    const { ca = null, key = null, cert = null } = material ?? {};
-    return credentials.createSsl(ca, key, cert, {
-      checkServerIdentity: material?.checkServerIdentity ?? checkServerIdentity,
-    });
-  }
+function secureCredentials(name: string, tls: TlsSource | undefined): ChannelCredentials {
+  const { secureContext, checkServerIdentity } = clientOptions(tls?.material);
+  return credentials.createFromSecureContext(secureContext, {
+    checkServerIdentity: (_serverName, certificate) => checkServerIdentity(name, certificate),
+  });
 }
 
 /** Normalizes an endpoint to a URL. The scheme defaults to http. */

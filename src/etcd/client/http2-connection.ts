@@ -3,7 +3,7 @@ import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
 import { errorText } from '../../base/errors/errors.ts';
 import { lookupRotated } from '../../base/net/lookup.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
-import { checkServerIdentity } from '../../base/tls/tls-names.ts';
+import { clientOptions } from '../../base/tls/tls-context.ts';
 import type { ResponseCompression } from './compression.ts';
 import { KEEPALIVE_MS, urlOf, WINDOW_BYTES } from './endpoints.ts';
 import { FrameReader, frame, MessageTooLarge } from './grpc-frames.ts';
@@ -59,9 +59,9 @@ export class Http2Connection {
     onStreamLimit: (limit: number) => void,
   ) {
     const socketOptions = { lookup: lookupRotated, signal: this.#destroyed.signal };
-    const session = connect(urlOf(endpoint), {
-      checkServerIdentity,
-      ...tls?.material,
+    const url = urlOf(endpoint);
+    const session = connect(url, {
+      ...(url.startsWith('https:') && clientOptions(tls?.material)),
       ...socketOptions,
       maxSessionMemory: SESSION_MB,
       // Further calls are queued until the server's limit is known, or it might refuse them.

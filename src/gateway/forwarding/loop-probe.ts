@@ -1,6 +1,6 @@
 import { once } from 'node:events';
-import type { SecureContext } from 'node:tls';
 import { systemCode } from '../../base/errors/errors.ts';
+import type { TlsClientOptions } from '../../base/tls/tls-context.ts';
 import { type Address, dial, dialTls } from './targets.ts';
 
 /*
@@ -30,7 +30,7 @@ export function isProbe(firstBytes: Buffer): boolean {
 /** Rejects if nothing at the address responds. */
 export async function isGatewayAt(
   address: Address,
-  tls: SecureContext | undefined,
+  tls: TlsClientOptions | undefined,
   signal: AbortSignal,
 ): Promise<boolean> {
   const socket = tls === undefined ? dial(address) : dialTls(address, tls, ['h2', PROTOCOL]);

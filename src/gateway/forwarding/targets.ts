@@ -1,8 +1,9 @@
 import { connect, isIP, type OnReadOpts, type Socket } from 'node:net';
-import { connect as connectTls, type SecureContext } from 'node:tls';
+import { connect as connectTls } from 'node:tls';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { lookupRotated } from '../../base/net/lookup.ts';
+import type { TlsClientOptions } from '../../base/tls/tls-context.ts';
 
 /** Leaves time for the kernel to repeat a lost SYN once. */
 export const CONNECT_TIMEOUT_MS = 1_500;
@@ -48,14 +49,10 @@ export function dial({ host, port }: Address, onread?: OnReadOpts): Socket {
   return socket.on('connect', settled).on('close', settled);
 }
 
-export function dialTls(
-  address: Address,
-  secureContext: SecureContext,
-  protocols: string[],
-): Socket {
+export function dialTls(address: Address, tls: TlsClientOptions, protocols: string[]): Socket {
   const { host } = address;
   const names = { host, servername: isIP(host) ? undefined : host };
-  return connectTls({ socket: dial(address), ...names, secureContext, ALPNProtocols: protocols });
+  return connectTls({ socket: dial(address), ...names, ...tls, ALPNProtocols: protocols });
 }
 
 /**

@@ -1,6 +1,7 @@
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
+import { clientOptions } from '../../base/tls/tls-context.ts';
 import { startRepeating } from '../../base/util/pause.ts';
 import { isGatewayAt } from '../forwarding/loop-probe.ts';
 import { addressOf } from '../settings.ts';
@@ -36,7 +37,7 @@ export class LoopWatch implements AsyncDisposable {
 
   async #check(url: string, signal: AbortSignal): Promise<void> {
     try {
-      const tls = url.startsWith('https:') ? this.#tls.secureContext : undefined;
+      const tls = url.startsWith('https:') ? clientOptions(this.#tls.material) : undefined;
       if (await isGatewayAt(addressOf(url), tls, signal)) this.#found.add(url);
       else this.#found.delete(url);
     } catch (error) {

@@ -1,5 +1,4 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { WarningThrottle } from '../../base/errors/warning-throttle.ts';
@@ -11,6 +10,7 @@ import type { Logger } from '../../base/logger.ts';
 import { remoteAddressOf } from '../../base/net/addresses.ts';
 import { listenOn } from '../../base/net/listen.ts';
 import { type TlsErrorHandler, TlsSource } from '../../base/tls/tls.ts';
+import { createHttpsServer } from '../../base/tls/tls-context.ts';
 import type { TlsFiles } from '../../base/tls/tls-files.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
@@ -115,11 +115,8 @@ export class HttpServer {
   }
 
   #createHttpsServer(): Server {
-    const tls = this.#tls as TlsSource;
-    const server = createSecureServer({
+    const server = createHttpsServer(this.#tls as TlsSource, {
       ...SERVER_OPTIONS,
-      ...tls.material,
-      requestCert: this.#options.tls.ca !== undefined,
       // Probes and scrapers have no certificate, so each route decides whether one is needed.
       rejectUnauthorized: false,
     });
@@ -127,7 +124,6 @@ export class HttpServer {
       this.#logger.debug({ reason: errorText(error) }, 'a TLS connection on the HTTP port failed');
       socket.destroy();
     });
-    tls.onChange(() => server.setSecureContext(tls.material));
     return server;
   }
 

@@ -3,6 +3,7 @@ import { connect as connectTls } from 'node:tls';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { lookup } from '../../base/net/lookup.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
+import { clientOptions } from '../../base/tls/tls-context.ts';
 import { ByteFeed } from './byte-feed.ts';
 import type { JuteReader } from './jute.ts';
 
@@ -59,7 +60,13 @@ export class Connection {
     const socket =
       tls === undefined
         ? connect({ host: ip, port, lookup })
-        : connectTls({ host: ip, port, lookup, ...tls.material, servername: serverName(host) });
+        : connectTls({
+            host: ip,
+            port,
+            lookup,
+            ...clientOptions(tls.material),
+            servername: serverName(host),
+          });
     const abort = (): void => {
       socket.destroy();
     };

@@ -3,10 +3,10 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
-import { createSecureContext } from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { resolver } from '../../../src/base/net/lookup.ts';
+import { clientOptions } from '../../../src/base/tls/tls-context.ts';
 import { HOLD_MS } from '../../../src/gateway/forwarding/connection.ts';
 import { Forwarder, type Target } from '../../../src/gateway/forwarding/forwarder.ts';
 import { isGatewayAt } from '../../../src/gateway/forwarding/loop-probe.ts';
@@ -234,7 +234,7 @@ test('rejects connections over the limit, and warns once', async () => {
 
 test.for([
   ['without', undefined],
-  ['with', createSecureContext()],
+  ['with', clientOptions()],
 ] as const)(
   'answers a probe %s TLS, whether it holds, forwards or loops',
   async ([, tls], { signal }) => {
@@ -255,7 +255,7 @@ test('a probe takes neither a member nor a failure for a gateway', async ({ sign
   await expect(isGatewayAt(closing.target, undefined, signal)).rejects.toThrow('no response');
   closing.server.close();
   for (const { target } of [member, closing])
-    await expect(isGatewayAt(target, createSecureContext(), signal)).rejects.toThrow();
+    await expect(isGatewayAt(target, clientOptions(), signal)).rejects.toThrow();
 });
 
 test.for([0, 5, 10_000])(

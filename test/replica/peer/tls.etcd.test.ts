@@ -10,12 +10,13 @@ const programs = await binariesFor('3.5');
 
 test.each([
   ['one CA', false],
-  ['a CA for each site', true],
+  ['an intermediate CA for each site', true],
 ])(
   'a standby is seeded, replicates and is promoted with mutual TLS on all ports and %s',
   async (_, hasOwnCa) => {
     using certs = new CertificateFolder();
-    const authority = await Authority.create('the authority');
+    const root = hasOwnCa ? await Authority.create('the company') : undefined;
+    const authority = await Authority.create('the authority', root);
     const ca = certs.write('ca.crt', authority.pem);
     const { cert, key } = await certs.issue(authority, 'server', { name: 'server' });
     const syncerCert = await certs.issue(authority, 'our', { name: 'ours' });
@@ -31,7 +32,7 @@ test.each([
       `--peer-cert-file=${cert}`,
       `--peer-key-file=${key}`,
     ];
-    const other = await Authority.create('the other site');
+    const other = await Authority.create('the other site', root);
     const otherCa = certs.write('other-ca.crt', other.pem);
     const member = await certs.issue(other, 'member', { name: 'member' });
     const standbyPeerCert = await certs.issue(other, 'ours-there', { name: 'ours' });

@@ -5,6 +5,7 @@ import type { Logger } from '../../../base/logger.ts';
 import { LARGE_BYTES, type PathProbe } from '../../../base/net/black-hole.ts';
 import { lookup } from '../../../base/net/lookup.ts';
 import { TlsSource } from '../../../base/tls/tls.ts';
+import { clientOptions } from '../../../base/tls/tls-context.ts';
 import {
   type CertificateConfig,
   type SecureServer,
@@ -53,7 +54,7 @@ export function etcdProbe({ url, files }: SecureServer, logger: Logger): PathPro
       await new Promise<void>((resolve, reject) => {
         const options = { method: 'GET', agent: false, headers: PADDING, lookup, signal };
         const request = isSecure
-          ? secureRequest(target, { ...options, ...material })
+          ? secureRequest(target, { ...options, ...clientOptions(material) })
           : plainRequest(target, options);
         request.once('response', response => finished(response.resume()).then(resolve, reject));
         request.on('error', reject).end();
