@@ -1,11 +1,14 @@
+import { closeSync, fsyncSync, openSync, type Stats } from 'node:fs';
 import {
   type FileHandle,
   lchown,
+  lstat,
   mkdir,
   open,
   readdir,
   readFile,
   rename,
+  rm,
   stat,
   statfs,
 } from 'node:fs/promises';
@@ -24,6 +27,17 @@ const REWRITE_CHUNK_BYTES = 1024 ** 2;
 export async function readIfExists(path: string): Promise<string | undefined> {
   try {
     return await readFile(path, 'utf8');
+  } catch (error) {
+    if (systemCode(error) === 'ENOENT') return undefined;
+    throw error;
+  }
+}
+
+/** Returns undefined if there is nothing at `path`, or if it belongs to another user. */
+export async function statIfOwned(path: string): Promise<Stats | undefined> {
+  try {
+    const stats = await lstat(path);
+    return stats.uid === (process.getuid?.() ?? stats.uid) ? stats : undefined;
   } catch (error) {
     if (systemCode(error) === 'ENOENT') return undefined;
     throw error;
@@ -68,6 +82,29 @@ export async function requireFreeSpace(
 export async function syncDirectory(path: string): Promise<void> {
   await using dir = await open(path, 'r');
   await dir.sync();
+}
+
+export function syncDirectorySync(path: string): void {
+  const dir = openSync(path, 'r');
+  try {
+    fsyncSync(dir);
+  } finally {
+    closeSync(dir);
+  }
+}
+
+/** Fsyncs a file that has been closed. If this fails, the caller must discard the file. */
+export async function syncFile(path: string): Promise<void> {
+  await using file = await open(path, 'r+');
+  await file.sync();
+}
+
+/** Durably deletes a file, if it exists. */
+export async function removeFile(path: string): Promise<void> {
+  await rm(path, { force: true });
+  await syncDirectory(dirname(path)).catch((error: unknown) => {
+    if (systemCode(error) !== 'ENOENT') throw error;
+  });
 }
 
 /** Durably creates a directory and its missing parents, with mode 0700. */

@@ -26,6 +26,21 @@ export async function compareSnapshots(earlierPath: string, laterPath: string): 
   return conflict === undefined ? rows : { conflict, isConfirmed: false };
 }
 
+/** True if the later snapshot begins with exactly the rows of the earlier one. */
+export async function containsRows(laterPath: string, earlierPath: string): Promise<boolean> {
+  await using earlier = await SnapshotFile.open(earlierPath, 'known');
+  await using later = await SnapshotFile.open(laterPath, 'known');
+  const candidates = eachRevision(later);
+  for await (const { revision, rows } of eachRevision(earlier)) {
+    if (rows.length === 0) continue;
+    const { value: other } = await candidates.next();
+    if (other?.revision !== revision || other.rows.length !== rows.length) return false;
+    if (!rows.every((row, i) => row.key === other.rows[i]?.key && isSame(row, other.rows[i])))
+      return false;
+  }
+  return true;
+}
+
 /** Every row that has survived in the later snapshot must be in the earlier one, if it is as old. */
 async function compareRows(earlier: SnapshotFile, later: SnapshotFile): Promise<Lineage> {
   const differs = (revision: number): Lineage => ({

@@ -3,7 +3,7 @@ import { mkdtemp, readdir, rm, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
-import { diskSpaceShortage } from '../../base/util/files.ts';
+import { diskSpaceShortage, statIfOwned } from '../../base/util/files.ts';
 import { listTimelines, unlessMissing } from '../store/layout.ts';
 import { databaseBytes, reserveBytes } from '../store/retention.ts';
 
@@ -81,7 +81,10 @@ export class Workspace implements Disposable {
 /** Deletes the folders that this user's killed commands have left. */
 async function removeAbandoned(parent: string): Promise<void> {
   for (const name of (await readdir(parent)).filter(each => each.startsWith(PREFIX)))
-    if (hasExited(Number.parseInt(name.slice(PREFIX.length), 10)))
+    if (
+      hasExited(Number.parseInt(name.slice(PREFIX.length), 10)) &&
+      (await statIfOwned(join(parent, name)))
+    )
       await rm(join(parent, name), { recursive: true, force: true });
 }
 
