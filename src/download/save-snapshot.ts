@@ -1,11 +1,11 @@
 import { randomUUID } from 'node:crypto';
 import { createWriteStream } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { startTask } from '../base/tasks.ts';
-import { diskSpaceShortage } from '../base/util/files.ts';
+import { diskSpaceShortage, makeDirectory } from '../base/util/files.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { pause } from '../base/util/pause.ts';
 import { isGzipRefused } from '../etcd/client/compression.ts';
@@ -142,7 +142,7 @@ async function download(options: SaveOptions, method: Method): Promise<string> {
     // It rejects only when the signal is aborted.
     .catch(() => undefined);
   try {
-    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await makeDirectory(dir);
     const shortage = await diskSpaceShortage(dir, Number(dbSize ?? 0), options.reserveBytes);
     if (shortage !== undefined) throw new SyncerError('SNAPSHOT_WRITE', `${dir}: ${shortage}`);
     const out = createWriteStream(file, { mode: 0o600, highWaterMark: WRITE_BYTES });

@@ -1,10 +1,11 @@
 import { constants } from 'node:fs';
-import { chmod, copyFile, open, rename, rm } from 'node:fs/promises';
+import { chmod, copyFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
 import type { IdentifiedSource } from '../base/model/source-identity.ts';
 import { startTask } from '../base/tasks.ts';
+import { syncFile } from '../base/util/files.ts';
 import type { PendingSnapshot, PendingSnapshots } from '../storage/snapshot/pending-snapshots.ts';
 import { RECEIVING_PREFIX } from '../storage/snapshot/pending-snapshots.ts';
 import { SnapshotFile, type SnapshotMeta } from '../storage/snapshot/snapshot-file.ts';
@@ -50,8 +51,7 @@ export async function verifyAndSync(path: string, logger: Logger): Promise<Verif
 
 async function syncSnapshot(path: string): Promise<void> {
   using _ = startTask('waiting for the disk to store a snapshot');
-  await using file = await open(path, 'r+');
-  await file.sync();
+  await syncFile(path);
 }
 
 /**

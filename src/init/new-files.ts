@@ -1,6 +1,17 @@
-import { lstatSync, mkdirSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  closeSync,
+  fsyncSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  rmdirSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname } from 'node:path';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { syncDirectorySync } from '../base/util/files.ts';
 
 /** Creates private files. Disposal removes those that were not kept, and the folders made for them. */
 export class NewFiles {
@@ -13,12 +24,11 @@ export class NewFiles {
       if (exists(path) && readFileSync(path, 'utf8') === text) return;
       refuseExisting(path);
       this.#makeFolder(dirname(path));
-      writeFileSync(path, text, { flag: 'wx', mode: 0o600, flush: true });
+      this.#create(path, text);
     } catch (error) {
       if (error instanceof SyncerError) throw error;
       throw new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
     }
-    this.#created.push({ path, isFolder: false });
   }
 
   /** Keeps the given files with their folders, or else everything. */
@@ -28,11 +38,25 @@ export class NewFiles {
     );
   }
 
+  #create(path: string, text: string): void {
+    const file = openSync(path, 'wx', 0o600);
+    // Listed before it is written, or else the next run could accept a file that was never synced.
+    this.#created.push({ path, isFolder: false });
+    try {
+      writeFileSync(file, text);
+      fsyncSync(file);
+    } finally {
+      closeSync(file);
+    }
+    syncDirectorySync(dirname(path));
+  }
+
   #makeFolder(path: string): void {
     if (exists(path)) return;
     this.#makeFolder(dirname(path));
     mkdirSync(path, { mode: 0o700 });
     this.#created.push({ path, isFolder: true });
+    syncDirectorySync(dirname(path));
   }
 
   [Symbol.dispose](): void {

@@ -1,9 +1,9 @@
 import { createReadStream } from 'node:fs';
-import { mkdir, open, rename, stat } from 'node:fs/promises';
+import { open, rename, stat } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import * as z from 'zod';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
-import { diskSpaceShortage, syncDirectory, writeAll } from '../base/util/files.ts';
+import { diskSpaceShortage, makeDirectory, syncDirectory, writeAll } from '../base/util/files.ts';
 import { NATURAL } from '../base/util/stored-json.ts';
 import { formatBytes } from '../base/util/units.ts';
 import type { RevisionRange, SavedChanges } from '../server/status/fields/old-source-status.ts';
@@ -66,6 +66,8 @@ export class Journal {
   readonly #path: string;
   #progress: Progress;
   #shortage: string | undefined;
+  /** If so, progress.json may count lines that `#progress` does not. */
+  #hasCommitFailed = false;
   /** The old source's revision when it first responded to this process. */
   #firstRevision: number | undefined;
 
@@ -195,6 +197,7 @@ export class Journal {
 
   async #write(lines: Buffer): Promise<void> {
     const { bytes } = this.#progress;
+    if (this.#hasCommitFailed) await this.#commit({});
     if (bytes > 0) await this.#requireCommitted();
     await using file = await open(this.#path, bytes === 0 ? 'w' : 'r+', 0o600);
     await file.truncate(bytes);
@@ -209,14 +212,16 @@ export class Journal {
   }
 
   async #create(update: Partial<Progress>): Promise<void> {
-    await mkdir(this.#folder, { recursive: true, mode: 0o700 });
+    await makeDirectory(this.#folder);
     await syncDirectory(dirname(this.#folder));
     await this.#commit(update);
   }
 
   async #commit(update: Partial<Progress>): Promise<void> {
     const progress = { ...this.#progress, ...update };
+    this.#hasCommitFailed = true;
     await progressFile(this.#folder).write(progress);
+    this.#hasCommitFailed = false;
     this.#progress = progress;
   }
 }

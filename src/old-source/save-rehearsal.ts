@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorText, toSyncerError } from '../base/errors/errors.ts';
 import { startTask } from '../base/tasks.ts';
-import { diskSpaceShortage, RESERVE_BYTES } from '../base/util/files.ts';
+import { diskSpaceShortage, makeDirectory, RESERVE_BYTES } from '../base/util/files.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { formatBytes, formatCountOf } from '../base/util/units.ts';
 import { type SavedChanges, type SaveOptions, saveChanges } from './save.ts';
@@ -60,7 +60,7 @@ export async function saveRehearsal(
 /** Takes the changes from the standby's history if possible, and otherwise from a snapshot. */
 async function save(options: RehearsalSaveOptions, limit: FailoverLimit): Promise<SavedChanges> {
   const { from, folder, commonRevision, isUnproven, policy, signal } = options;
-  await mkdir(dirname(folder), { recursive: true, mode: 0o700 });
+  await makeDirectory(dirname(folder));
   const { dbSize, errors } = await from.client.status();
   signal.throwIfAborted();
   const bytes = Number(dbSize ?? 0);

@@ -15,6 +15,7 @@ import type { Change } from '../../src/old-source/change.ts';
 import { writeChanges } from '../../src/old-source/changes.ts';
 import { lastUnsaved, withGap } from '../../src/old-source/gaps.ts';
 import { Journal } from '../../src/old-source/journal.ts';
+import { FaultyDisk } from '../storage/faulty-disk.ts';
 
 const SCOPE = { clusterId: 0xan, promotionId: 1, commonRevision: 10 };
 const [LIVE_LEASE, ENDED_LEASE] = [1n, 2n];
@@ -172,4 +173,17 @@ test('too many gaps are merged, not dropped', () => {
     [],
   );
   expect([gaps.length, gaps.at(-1)]).toEqual([100, { from: 198, to: 298 }]);
+});
+
+test('stays readable after a failed commit that reached the disk, and a failed shorter write', async () => {
+  await append(put(11, 'a'));
+  const disk = await FaultyDisk.install();
+  disk.failsSync = path => path === folder;
+  await expect(append(put(12, 'b'), put(13, 'c'))).rejects.toThrow('EIO');
+  disk.failsSync = path => path.endsWith('changes.jsonl');
+  await expect(append(put(12, 'b'))).rejects.toThrow('EIO');
+  const revisions: number[] = [];
+  for await (const line of (await Journal.open(folder, SCOPE)).lines())
+    revisions.push(line.revision);
+  expect(revisions).toEqual([11]);
 });

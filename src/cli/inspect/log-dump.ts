@@ -37,8 +37,9 @@ export function logDumpCommand(parent: Command): void {
         throw new SyncerError('DATA_DIR', `${dataDir} contains no log: check --data-dir`);
       await using _ = await lockDirectory(dataDir.root.path);
       const localLog = await SegmentedLog.open({ dir: dataDir.log, clusterId });
-      await dump(localLog, options.from, options.to, options.json === true);
-      await localLog.close();
+      await dump(localLog, options.from, options.to, options.json === true).finally(() =>
+        localLog.close(),
+      );
     });
 }
 

@@ -1,6 +1,6 @@
-import { link, mkdir, rm, stat, writeFile } from 'node:fs/promises';
+import { link, rm, stat, writeFile } from 'node:fs/promises';
 import type { Position } from '../../base/model/position.ts';
-import { syncDirectory } from '../../base/util/files.ts';
+import { makeDirectory, syncDirectory } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { LogObserver, Segment } from '../../storage/log/segment.ts';
@@ -171,6 +171,7 @@ export class LogTap implements LogObserver {
     const pending = this.source.snapshots.find(base.index);
     if (pending) await unlessMissing(link(pending.file, pathOf.received(dir, base.index, timeMs)));
     else await this.#storeSwitchover(dir, base, timelines.findLast(hasSnapshot), timeMs);
+    await syncDirectory(dir);
   }
 
   /** Does nothing unless the log begins exactly where a switchover from `previous` left off. */
@@ -197,9 +198,8 @@ export class LogTap implements LogObserver {
     if (replacesNewest) await rm(newest.dir, { recursive: true, force: true });
     const id = (newest?.id ?? 0) + (replacesNewest ? 0 : 1);
     const dir = pathOf.timeline(this.#root, id, clusterId);
-    await mkdir(dir, { recursive: true, mode: 0o700 });
+    await makeDirectory(dir);
     await factsFile(dir).write({ min_lease_ttl: minLeaseTtl, eras: [], readings: [] });
-    await syncDirectory(this.#root);
     return dir;
   }
 
@@ -267,5 +267,6 @@ async function addEmptyBase(timeline: OpenTimeline): Promise<void> {
   await writeFile(pathOf.base(timeline.dir, { index: 0, revision: 1, timeMs }), '', {
     mode: 0o600,
   });
+  await syncDirectory(timeline.dir);
   timeline.awaitsFirstEntry = false;
 }

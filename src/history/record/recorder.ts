@@ -1,9 +1,9 @@
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import type { ErrorLog } from '../../base/errors/error-log.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
-import { freeBytes } from '../../base/util/files.ts';
+import { freeBytes, makeDirectory, removeFile, syncDirectory } from '../../base/util/files.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { formatBytes, formatSeconds } from '../../base/util/units.ts';
 import {
@@ -169,7 +169,7 @@ export class HistoryRecorder {
 
   async #maintain(): Promise<void> {
     const { root } = this.#options;
-    await mkdir(root, { recursive: true, mode: 0o700 });
+    await makeDirectory(root);
     if (!this.#bases.isBusy) await rm(pathOf.work(root), { recursive: true, force: true });
     const tap = this.#tap?.isClosed === false ? this.#tap : undefined;
     await tap?.idle();
@@ -241,8 +241,10 @@ export class HistoryRecorder {
       this.#tap?.stop();
       await Promise.all([this.#tap?.idle(), this.#bases.cancel()]);
     }
+    // The process that made the next base may have ended before it synced the folder.
+    if (next !== undefined) await syncDirectory(timeline.dir);
     // Bases go first, so that a crash leaves none without its entries.
-    if (oldest !== undefined) await rm(oldest.path, { force: true });
+    if (oldest !== undefined) await removeFile(oldest.path);
     if (next === undefined) await rm(timeline.dir, { recursive: true, force: true });
     if (reason !== 'limit' && reason !== 'disk') return;
 

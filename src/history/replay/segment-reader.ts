@@ -1,5 +1,6 @@
 import { type FileHandle, open } from 'node:fs/promises';
 import { errorText } from '../../base/errors/errors.ts';
+import { undoOnError } from '../../base/util/undo-on-error.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type { EntryRun } from '../../storage/log/entry-run.ts';
 import { type LogRecord, SEGMENT_HEADER_BYTES } from '../../storage/log/records.ts';
@@ -32,7 +33,11 @@ export class SegmentReader implements AsyncDisposable {
     try {
       for (const path of paths) {
         const file = await open(path, 'r');
-        reader.#segments.push({ path, file, bytes: (await file.stat()).size });
+        const { size } = await undoOnError(
+          () => file.stat(),
+          () => file.close(),
+        );
+        reader.#segments.push({ path, file, bytes: size });
       }
       return reader;
     } catch (error) {

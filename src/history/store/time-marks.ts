@@ -11,12 +11,13 @@ import { damaged } from './damaged.ts';
  *
  *   u48 index, u48 Unix time in milliseconds, u8 late, u32 CRC-32 of the rest
  *
- * The files are not fsynced. Each begins with a late mark, so that entries whose own marks were
- * lost count as late.
+ * A file is fsynced only when it is closed. Each begins with a late mark, so that entries whose own
+ * marks were lost count as late.
  */
 
 const FIELDS_BYTES = 13;
 const MARK_BYTES = FIELDS_BYTES + 4;
+const SECTOR_BYTES = 512;
 /** A sector's first bytes can complete a valid mark, so this is somewhat shorter. */
 const ZEROED_SECTOR = Buffer.alloc(256);
 
@@ -157,7 +158,8 @@ export class TimeMarkWriter {
   }
 
   async close(): Promise<void> {
-    await this.#file.close();
+    await using file = this.#file;
+    if (file.fd !== -1) await file.datasync();
   }
 }
 
@@ -201,14 +203,20 @@ function validLength(bytes: Buffer): number {
   return length;
 }
 
+/** A write that never reached the disk leaves zeros: whole sectors, or the rest of one. */
+function isLostWrite(bytes: Buffer, start: number, end: number): boolean {
+  if (bytes.subarray(start, end).includes(ZEROED_SECTOR)) return true;
+  const sectorEnd = start - (start % SECTOR_BYTES) + SECTOR_BYTES;
+  return end < sectorEnd + MARK_BYTES && bytes.subarray(start, sectorEnd).every(byte => byte === 0);
+}
+
 /** Leaves out a torn tail, and the zeroed sectors that a power loss can leave in the middle. */
 function* validParts(path: string, bytes: Buffer): Generator<Buffer> {
   for (let start = 0; ; ) {
     const end = start + validLength(bytes.subarray(start));
     yield bytes.subarray(start, end);
     for (start = end; !isValid(bytes, start); start += MARK_BYTES) if (start > bytes.length) return;
-    if (!bytes.subarray(end, start).includes(ZEROED_SECTOR))
-      throw damaged(path, `checksum mismatch at byte ${end}`);
+    if (!isLostWrite(bytes, end, start)) throw damaged(path, `checksum mismatch at byte ${end}`);
     yield encodeMark({ ...decodeMark(bytes, start), isLate: true });
   }
 }

@@ -156,15 +156,14 @@ export class Bootstrap {
       config.logMaxSize,
       () => undefined,
     );
-    const client = await destinationCluster(this.#options).connect();
     try {
+      using client = await destinationCluster(this.#options).connect();
       const report = this.#options.dryRun
         ? await this.#preview(client, clusterId, storage, pending)
         : await this.#seed(client, clusterId, storage, pending);
       this.#isDone = true;
       return { clusterId, index: meta.index, revision: meta.revision, ...report };
     } finally {
-      client.close();
       await closeStorage(storage);
     }
   }

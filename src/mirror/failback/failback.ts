@@ -1,9 +1,10 @@
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { Finding } from '../../base/errors/finding.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import { makeDirectory } from '../../base/util/files.ts';
 import { checkpointKey, encodeCheckpoint, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { FAILBACK_WRITER } from '../../checkpoint/stage.ts';
 import type { FailbackEvidence } from '../../clusters/overwrite/evidence.ts';
@@ -136,7 +137,7 @@ async function readEvidence({ old, promoted, forward }: Pair): Promise<FailbackE
 async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Promise<SavedData> {
   const { old, promoted, forward } = pair;
   const { config } = forward;
-  await mkdir(config.dataDir.path, { recursive: true, mode: 0o700 });
+  await makeDirectory(config.dataDir.path);
   const folder = resolve(config.dataDir.failbackFolder(new Date()));
   const sizes = await DatabaseSizes.open(forward);
   try {

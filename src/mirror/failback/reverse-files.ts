@@ -1,8 +1,7 @@
-import { mkdir } from 'node:fs/promises';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
 import { stringify } from 'yaml';
-import { syncDirectory } from '../../base/util/files.ts';
+import { makeDirectory } from '../../base/util/files.ts';
 import { type LoadedConfig, loadLogin } from '../../config/load.ts';
 import { isPath } from '../../config/option.ts';
 import { OPTIONS, type OptionName } from '../../config/options.ts';
@@ -36,8 +35,7 @@ export async function writeReverseFiles(
   { config, settings }: LoadedConfig,
   folder: string,
 ): Promise<ReverseFiles> {
-  await mkdir(folder, { recursive: true, mode: 0o700 });
-  await syncDirectory(dirname(folder));
+  await makeDirectory(folder);
   const write = async (name: string, text: string): Promise<string> => {
     await new AtomicFile(join(folder, name), TEXT_FORMAT).write(text);
     return join(folder, name);

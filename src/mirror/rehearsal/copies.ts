@@ -1,6 +1,7 @@
 import { readdir, rm } from 'node:fs/promises';
 import { basename, dirname } from 'node:path';
 import { systemCode } from '../../base/errors/errors.ts';
+import { syncDirectory } from '../../base/util/files.ts';
 import { readSavedChanges, type SavedChanges, SUMMARY_FILE } from '../../old-source/save.ts';
 
 /**
@@ -17,7 +18,10 @@ export class RehearsalCopies {
   async latest(): Promise<SavedChanges | undefined> {
     for (const number of await this.#numbers()) {
       const saved = await readSavedChanges(this.#folder(number));
-      if (saved !== undefined) return saved;
+      if (saved === undefined) continue;
+      // The attempt that wrote the summary may have ended before it synced the folders.
+      for (const dir of [saved.folder, dirname(saved.folder)]) await syncDirectory(dir);
+      return saved;
     }
     return undefined;
   }

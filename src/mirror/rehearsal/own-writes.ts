@@ -1,7 +1,8 @@
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import { makeDirectory } from '../../base/util/files.ts';
 import { isRehearsing } from '../../checkpoint/opening.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { transferPolicyOf } from '../../download/transfer-policy.ts';
@@ -61,7 +62,7 @@ async function saveAtRest(
     await rm(options.folder, { recursive: true, force: true });
     throw error;
   };
-  await mkdir(standby.context.config.dataDir.path, { recursive: true, mode: 0o700 });
+  await makeDirectory(standby.context.config.dataDir.path);
   const saved = await save(options).catch(discard);
   const key = await findLaterWrite(standby, 'unsaved' in saved ? options.from : saved);
   // A failover that has overtaken this undo may rely on its copy.

@@ -13,7 +13,7 @@ const RECORD_INTERVAL_MS = 1_100;
 /** A source's open files and clients. `open` creates the stream that reads from the source. */
 export interface Connection {
   readonly open: (consumer: SourceConsumer) => SourceStream;
-  readonly close: () => void;
+  readonly close: () => Promise<void>;
 }
 
 export type OpenConnection = (
@@ -137,8 +137,7 @@ export class BufferedSource {
     try {
       await this.unfollow();
     } finally {
-      this.#connection.close();
-      await closeLocalState(this.local);
+      await this.#connection.close().finally(() => closeLocalState(this.local));
     }
   }
 }

@@ -1,5 +1,5 @@
-import { mkdir } from 'node:fs/promises';
 import type { SyncerError } from '../../base/errors/errors.ts';
+import { makeDirectory } from '../../base/util/files.ts';
 import { required } from '../../base/util/required.ts';
 import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import type { SourceAccess } from '../../learner/membership/source-access.ts';
@@ -159,7 +159,7 @@ export class Direction {
   async open(): Promise<Outcome> {
     const { dataDir } = this.context.config;
     // An instance that was only told of this direction has no folder for it yet.
-    await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+    await makeDirectory(dataDir.path);
     // An overwrite that is past its point of no return deletes the markers.
     const interrupted = this.purpose === 'replicate' && (await adoptionFile(dataDir).read());
     if (interrupted) return await this.#planAdoption(resumed(interrupted, this.context.config));

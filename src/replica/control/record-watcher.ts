@@ -1,5 +1,5 @@
-import { mkdir } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { makeDirectory } from '../../base/util/files.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
@@ -229,7 +229,7 @@ export class RecordWatcher {
     if (!isSamePlan(record.pending?.plan, this.store.record.pending?.plan)) return;
     // The sender may have missed a claim, which only the record with its entries can continue.
     if (lastTermIn(leaderRecord) < lastTermIn(await file.read())) return;
-    await mkdir(dirname(file.path), { recursive: true, mode: 0o700 });
+    await makeDirectory(dirname(file.path));
     await file.writeIfChanged(leaderRecord);
   }
 
@@ -238,7 +238,7 @@ export class RecordWatcher {
     if (!this.#isLoaded || count !== this.store.record.count) return;
     const { dataDir } = this.store.current.config;
     if ((await isMarkedPromoted(dataDir)) || (await readRecordedClusters(dataDir.standby))) return;
-    await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+    await makeDirectory(dataDir.path);
     await markStandbyPromoted(dataDir);
   }
 

@@ -1,6 +1,7 @@
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
+import { makeDirectory } from '../../base/util/files.ts';
 import { pause } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -205,7 +206,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     );
     const { dataDir } = next.config;
     await rm(dataDir.path, { recursive: true, force: true });
-    await mkdir(dataDir.path, { mode: 0o700 });
+    await makeDirectory(dataDir.path);
     await dataDir.standbySaved.write(saved.revision);
     this.#saved = saved;
   }

@@ -1,5 +1,5 @@
-import { rm } from 'node:fs/promises';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { removeFile } from '../../base/util/files.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import type { Ending, Rehearsing } from '../core/ending.ts';
 import { readRecordSummary } from './leader-record.ts';
@@ -23,7 +23,7 @@ export async function markStandbyDiverged(
 ): Promise<SyncerError> {
   try {
     await standbyDiverged.write(message);
-    await rm(raftStatePath, { force: true });
+    await removeFile(raftStatePath);
     return new SyncerError('STANDBY_DIVERGED', `${message} (recorded in ${standbyDiverged.path})`);
   } catch (cause) {
     const text = `${message}; do not restart etcd-syncer, because the divergence could not be recorded: ${errorText(cause)}`;

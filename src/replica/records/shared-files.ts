@@ -1,6 +1,6 @@
-import { rm } from 'node:fs/promises';
 import { basename } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
+import { removeFile } from '../../base/util/files.ts';
 import { AtomicFile, TEXT_FORMAT } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { endedIn, lastTermIn } from './leader-record.ts';
@@ -59,7 +59,7 @@ export async function storeSharedFiles(
     if (isRecord && (await keepsRecord(await file.read(), text, mayDropPromotion))) continue;
     if (text !== null) await file.writeIfChanged(text);
     if (text !== null || !isRecord) continue;
-    await rm(file.path, { force: true }).catch((cause: unknown) => {
+    await removeFile(file.path).catch((cause: unknown) => {
       const message = `could not delete ${file.path}: ${errorText(cause)}`;
       throw new SyncerError('DATA_DIR', message, {}, { cause });
     });

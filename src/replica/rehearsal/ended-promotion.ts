@@ -1,4 +1,4 @@
-import { mkdir, rm } from 'node:fs/promises';
+import { makeDirectory, removeFile } from '../../base/util/files.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { readRecordedClusters, readRecordSummary, writeRecord } from '../records/leader-record.ts';
 import { readPromotionFacts } from '../records/promotion-facts.ts';
@@ -53,13 +53,12 @@ export async function reopen(
 export async function forgetPromotion(dataDir: DataDir): Promise<void> {
   await dataDir.ballast.release();
   await dataDir.standbySaved.remove();
-  for (const path of [dataDir.promotionFacts, dataDir.standbySnapshot])
-    await rm(path, { force: true });
+  for (const path of [dataDir.promotionFacts, dataDir.standbySnapshot]) await removeFile(path);
 }
 
 /** Prepares this directory for a passive instance, after another one's undo. */
 export async function erasePromotion(dataDir: DataDir): Promise<void> {
-  await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+  await makeDirectory(dataDir.path);
   await forgetPromotion(dataDir);
   await reopen(dataDir, await readPromotion(dataDir));
 }

@@ -1,10 +1,10 @@
 import { existsSync } from 'node:fs';
-import { open, rename, rm } from 'node:fs/promises';
+import { rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
-import { requireFreeSpace, syncDirectory } from '../../base/util/files.ts';
+import { requireFreeSpace, syncDirectory, syncFile } from '../../base/util/files.ts';
 import { mostSettled } from '../../base/util/most-settled.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCount } from '../../base/util/units.ts';
@@ -276,8 +276,7 @@ export class WatchReset {
         throw new SyncerError('STANDBY_SNAPSHOT_OLD', text);
       }
       if (applied >= resetIndex) throw hasInstalled(client);
-      const handle = await open(saved, 'r+');
-      await handle.sync().finally(() => handle.close());
+      await syncFile(saved);
       signal.throwIfAborted();
       await rename(saved, file);
       await syncDirectory(dirname(file));

@@ -1,6 +1,6 @@
-import { mkdir, rm } from 'node:fs/promises';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { admitIn } from '../../base/errors/state-table.ts';
+import { makeDirectory, removeFile } from '../../base/util/files.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import { identifyRaftSource } from '../../learner/membership/source-access.ts';
@@ -61,7 +61,7 @@ export async function releaseStandby(
   await requireUnserved(survey, signal);
 
   // From here on, `run` does not replicate again.
-  await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+  await makeDirectory(dataDir.path);
   const identity = await dataDir.identity.read();
   if (identity !== undefined) await recordLeft(dataDir, identity.memberId);
   if (identity !== undefined && sourceId !== undefined && sourceId !== identity.clusterId) {
@@ -78,7 +78,7 @@ export async function releaseStandby(
     signal,
   );
   // With its record, a standby without virtual members would pass for a promoted one.
-  if (!(await isMarkedPromoted(dataDir))) await rm(dataDir.standby, { force: true });
+  if (!(await isMarkedPromoted(dataDir))) await removeFile(dataDir.standby);
   const { ports, real, remaining } = survey;
   return {
     clusterId: ports.clusterId,

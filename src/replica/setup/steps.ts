@@ -1,7 +1,7 @@
-import { mkdir, rm } from 'node:fs/promises';
+import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import { syncDirectory } from '../../base/util/files.ts';
+import { makeDirectory, removeFile, syncDirectory } from '../../base/util/files.ts';
 import { withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { findContradiction } from '../../clusters/overwrite/guard.ts';
@@ -92,9 +92,9 @@ export class Adoption implements Steps {
   /** What the directory knows about an earlier cluster at these addresses no longer holds. */
   async open(): Promise<void> {
     const { dataDir } = this.#context.config;
-    await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+    await makeDirectory(dataDir.path);
     if (this.#record.step !== undefined) return;
-    if (this.#record.kind === 'automatic') await rm(dataDir.standby, { force: true });
+    if (this.#record.kind === 'automatic') await removeFile(dataDir.standby);
     await dataDir.standbySaved.remove();
   }
 

@@ -1,6 +1,6 @@
-import { mkdir } from 'node:fs/promises';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Position } from '../../base/model/position.ts';
+import { makeDirectory } from '../../base/util/files.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { required } from '../../base/util/required.ts';
 import { whileAdvancing } from '../../base/util/while-advancing.ts';
@@ -445,7 +445,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     const { source, standby, termLimit } = this.plan;
     const { dataDir } = this.#next.config;
     if ((await readRecordSummary(dataDir.standby)) !== undefined) return;
-    await mkdir(dataDir.path, { recursive: true, mode: 0o700 });
+    await makeDirectory(dataDir.path);
     if (this.#nextPurpose === 'claim')
       await dataDir.identity.write(identityOf(membershipOf(standby)));
     const scope = {

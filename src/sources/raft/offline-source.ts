@@ -1,4 +1,5 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { undoOnError } from '../../base/util/undo-on-error.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { SourceVersions } from '../../learner/node/source-versions.ts';
 import { learnerRecordKey } from '../../mirror/ha/leader-key.ts';
@@ -56,7 +57,10 @@ export class RaftOfflineSource implements OfflineSource {
     const { dataDir, logMaxSize } = options.config;
     const storage = await openStorage(dataDir, options.clusterId, logMaxSize, () => undefined);
     const source = new RaftOfflineSource(options, storage);
-    source.#versions.update(await source.#versions.load());
+    await undoOnError(
+      async () => source.#versions.update(await source.#versions.load()),
+      () => closeStorage(storage),
+    );
     return source;
   }
 

@@ -1,5 +1,6 @@
 import { FROM_KEY } from '../../base/model/ranges.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
+import { undoOnError } from '../../base/util/undo-on-error.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -35,10 +36,13 @@ export function retireResultOf(end: ReplicationEnd, revision: number | undefined
 export const openOfflineWatch: OpenOfflineSource = async options => {
   const { config, clusterId } = options;
   const { dataDir, logMaxSize } = config;
+  const record = await readWatchState(dataDir.watch);
   const local = await openLocalState(dataDir, clusterId, 'watch');
   const { state } = local;
-  const log = await EntryLog.open(dataDir.watch, clusterId, logMaxSize);
-  const record = await readWatchState(dataDir.watch);
+  const log = await undoOnError(
+    () => EntryLog.open(dataDir.watch, clusterId, logMaxSize),
+    () => closeLocalState(local),
+  );
   const stateRevision = localStateIndex(local);
   // A log that has lost events, or starts after the state's revision, is unusable: applying it
   // could leave keys that the source had already deleted.
@@ -59,10 +63,7 @@ export const openOfflineWatch: OpenOfflineSource = async options => {
     // If the source is down, the number of missed writes stays unknown.
     retire: async (end, signal) =>
       retireResultOf(end, await orAborted(fetchRevision(options), signal).catch(() => undefined)),
-    close: async () => {
-      await closeLocalState(local);
-      await log.close();
-    },
+    close: () => closeLocalState(local).finally(() => log.close()),
   };
 };
 

@@ -93,8 +93,9 @@ export async function openWatch(
     usesHttp2: true,
   });
   const dir = config.dataDir.watch;
+  let log: EntryLog | undefined;
   try {
-    const log = await EntryLog.open(dir, clusterId, config.logMaxSize, seconds =>
+    log = await EntryLog.open(dir, clusterId, config.logMaxSize, seconds =>
       metrics.observe('etcd_syncer_log_fsync_seconds', seconds),
     );
     const ranges = rangesOf(config);
@@ -116,13 +117,16 @@ export async function openWatch(
     };
     return {
       open: consumer => new WatchSource(resources, consumer),
-      close: () => {
+      close: async () => {
         client.close();
         sizes.close();
+        // A stream closes the log when it stops, but there may have been none.
+        await resources.log.close();
       },
     };
   } catch (error) {
     client.close();
+    await log?.close();
     throw error;
   }
 }

@@ -75,7 +75,7 @@ export async function openZooKeeper(
   const options = { id, serverId, port, scope, state, snapshots };
   return {
     open: consumer => new ZooKeeperSource(context, options, consumer),
-    close: () => tls.close(),
+    close: async () => tls.close(),
   };
 }
 

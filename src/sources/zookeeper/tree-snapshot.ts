@@ -102,7 +102,7 @@ export class TreeSnapshotWriter {
   async #rewriteWithChanges(leases: readonly Lease[]): Promise<number> {
     const originalPath = `${this.path}.all`;
     await rename(this.path, originalPath);
-    const file = await open(this.path, 'w', 0o600);
+    await using file = await open(this.path, 'w', 0o600);
     const writer = new KeySnapshotWriter(file);
     {
       await using original = await KeySnapshotFile.open(originalPath);
@@ -145,6 +145,7 @@ async function finish(
   leases: readonly Lease[],
 ): Promise<void> {
   // An ensemble has no etcd revision, so REVISION is a fixed placeholder.
-  await writer.end(leases, { revision: REVISION, compactRevision: -1, auth: NEW_AUTH_STATE });
-  await file.close();
+  await writer
+    .end(leases, { revision: REVISION, compactRevision: -1, auth: NEW_AUTH_STATE })
+    .finally(() => file.close());
 }

@@ -1,7 +1,6 @@
-import { access, rm } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { access } from 'node:fs/promises';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
-import { readIfExists, replaceFile, syncDirectory } from '../../base/util/files.ts';
+import { readIfExists, removeFile, replaceFile } from '../../base/util/files.ts';
 
 /** Converts between a value and the text of its file. */
 export interface FileFormat<Value> {
@@ -17,6 +16,9 @@ export const LINE_FORMAT: FileFormat<string> = {
   parse: text => text.trim(),
   print: text => `${text}\n`,
 };
+
+/** The paths whose last write has failed. Such a file may show a value that is not durable. */
+const failedPaths = new Set<string>();
 
 /**
  * A small file that is replaced atomically: after a crash it holds either the old value or the new
@@ -45,14 +47,16 @@ export class AtomicFile<Value> {
 
   async writeIfChanged(value: Value): Promise<void> {
     const text = await readIfExists(this.path).catch(() => undefined);
-    if (text !== this.#format.print(value)) await this.write(value);
+    if (text !== this.#format.print(value) || failedPaths.has(this.path)) await this.write(value);
   }
 
   /** Resolves once the value is durable. Throws DATA_DIR. */
   async write(value: Value): Promise<void> {
     try {
       await replaceFile(this.path, this.#format.print(value));
+      failedPaths.delete(this.path);
     } catch (cause) {
+      failedPaths.add(this.path);
       throw fileError('write', this.path, cause);
     }
   }
@@ -60,8 +64,7 @@ export class AtomicFile<Value> {
   /** Resolves once the file is durably gone. Throws DATA_DIR. */
   async remove(): Promise<void> {
     try {
-      await rm(this.path, { force: true });
-      await syncDirectory(dirname(this.path));
+      await removeFile(this.path);
     } catch (cause) {
       throw fileError('delete', this.path, cause);
     }

@@ -1,9 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { mkdir, readdir, rename, rm } from 'node:fs/promises';
+import { readdir, rename, rm } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { KnownAddresses } from '../../base/net/resolver.ts';
-import { syncDirectory } from '../../base/util/files.ts';
+import { makeDirectory, syncDirectory } from '../../base/util/files.ts';
 import { type DirectoryLock, lockDirectory } from '../log/lock.ts';
 import { readLogCluster } from '../log/recover.ts';
 import { PendingSnapshots } from '../snapshot/pending-snapshots.ts';
@@ -153,11 +153,12 @@ export class DataDir {
    */
   async lock(): Promise<DirectoryLock> {
     try {
-      await mkdir(this.path, { recursive: true, mode: 0o700 });
+      await makeDirectory(this.path);
       await this.ballast.makeRoom();
       const lock = await lockDirectory(this.path);
       try {
         await this.#removeIncomplete();
+        await this.#syncRecords();
       } catch (error) {
         await lock.release();
         throw error;
@@ -275,6 +276,7 @@ export class DataDir {
     const isState = (name: string): boolean => this.ownsFile(name) && name !== NAMES.learnerUrls;
     for (const name of (await readdir(this.path)).filter(isState))
       await rm(join(this.path, name), { recursive: true, force: true });
+    await syncDirectory(this.path);
   }
 
   /**
@@ -553,6 +555,12 @@ export class DataDir {
   ownsFile(name: string): boolean {
     const isMarker = name.startsWith(LEFT_MARKER_PREFIX) || name.startsWith(PROMOTED_MARKER_PREFIX);
     return isMarker || Object.values(NAMES).some(owned => name === owned);
+  }
+
+  /** The last process may have renamed a record without syncing its folder. This one will act on it. */
+  async #syncRecords(): Promise<void> {
+    const directions = (await readdir(this.path)).filter(name => DIRECTION_FOLDER.test(name));
+    for (const name of ['.', ...directions]) await syncDirectory(join(this.path, name));
   }
 
   /**

@@ -2,7 +2,7 @@ import { mkdir, readdir, rename, rm, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { diskSpaceShortage } from '../../base/util/files.ts';
+import { diskSpaceShortage, syncDirectory } from '../../base/util/files.ts';
 import { State } from '../state/state.ts';
 import type { TableReader } from '../state/state-tables.ts';
 import type { DataDir } from './data-dir.ts';
@@ -112,8 +112,10 @@ async function empty(
     .filter(name => owned.includes(name));
   for (const name of [...owned.filter(other => !last.includes(other)), ...last]) {
     await rm(join(trash, name), { recursive: true, force: true });
+    if (last.includes(name)) await syncDirectory(path);
     await rename(join(path, name), join(trash, name));
   }
+  await syncDirectory(path);
   await rm(trash, { recursive: true });
   await formerState.dropIfFull();
 }

@@ -1,9 +1,9 @@
-import { mkdir, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { readdir, readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { MembershipState } from '../../base/model/changes.ts';
 import type { Position } from '../../base/model/position.ts';
-import { replaceFile, syncDirectory } from '../../base/util/files.ts';
+import { makeDirectory, replaceFile, syncDirectory } from '../../base/util/files.ts';
 import type { TreePages } from '../../etcd/bbolt/tree-pages.ts';
 import { decodeMembership, encodeMembership } from '../state/meta-codec.ts';
 
@@ -48,7 +48,7 @@ export class PendingSnapshots {
   static async open(dir: string): Promise<PendingSnapshots> {
     const snapshots = new PendingSnapshots(dir);
     try {
-      await mkdir(dir, { recursive: true, mode: 0o700 });
+      await makeDirectory(dir);
       const names = await readdir(dir);
       for (const name of names) await snapshots.#read(name, names);
       const known = new Set([...snapshots.#pending.values()].flatMap(pathsOf));
@@ -56,6 +56,8 @@ export class PendingSnapshots {
         const path = join(dir, name);
         if (!known.has(path)) await rm(path, { recursive: true, force: true });
       }
+      // The last process may have ended before it synced a record's name.
+      if (known.size > 0) await syncDirectory(dir);
     } catch (error) {
       throw new SyncerError('DATA_DIR', `${dir}: ${errorText(error)}`, {}, { cause: error });
     }
@@ -98,8 +100,9 @@ export class PendingSnapshots {
       await syncDirectory(this.#dir);
       await replaceFile(record, JSON.stringify({ ...position, members, rows }));
     } catch (error) {
-      // The disk may be full. Free the space for the source's next attempt to send a snapshot.
-      await rm(pending.file, { force: true });
+      // The disk may be full. Free the space for the source's next attempt to send a snapshot,
+      // unless the file has replaced one that was acknowledged.
+      if (this.find(position.index)?.file !== pending.file) await rm(pending.file, { force: true });
       throw error;
     }
     this.#pending.set(position.index, pending);

@@ -1,7 +1,7 @@
-import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
+import { readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
-import { replaceFile } from '../../base/util/files.ts';
+import { makeDirectory, replaceFile, syncDirectory } from '../../base/util/files.ts';
 
 const CURRENT = 'CURRENT';
 const FIRST = '0';
@@ -25,7 +25,9 @@ export class Generations {
   /** Throws DATA_DIR if the directory is unusable, and STATE_DAMAGED if CURRENT is invalid. */
   static async open(dir: string): Promise<Generations> {
     try {
-      await mkdir(dir, { recursive: true, mode: 0o700 });
+      await makeDirectory(dir);
+      // CURRENT must be durable before the generation that it named earlier is deleted.
+      await syncDirectory(dir);
     } catch (error) {
       throw new SyncerError('DATA_DIR', `${dir}: ${errorText(error)}`, {}, { cause: error });
     }
@@ -76,8 +78,10 @@ export class Generations {
   }
 
   async #remove(isObsolete: (index: number) => boolean): Promise<void> {
+    // After a failed `switchTo`, a restart may find either generation in CURRENT.
+    const inUse = [this.#current, await readCurrent(join(this.#dir, CURRENT))];
     for (const name of await readdir(this.#dir)) {
-      if (!NAME.test(name) || name === this.#current || !isObsolete(Number(name))) continue;
+      if (!NAME.test(name) || inUse.includes(name) || !isObsolete(Number(name))) continue;
       await rm(join(this.#dir, name), { recursive: true, force: true });
     }
   }

@@ -274,7 +274,8 @@ export class State extends TableReader {
    * the space.
    */
   async closeGeneration(store: Store): Promise<void> {
-    const isComplete = store.meta.position.index > 0;
+    const { index } = store.meta.position;
+    const isComplete = index > 0 && !isUnsynced(this.#generations.dirOf(index));
     try {
       await store.close();
     } finally {

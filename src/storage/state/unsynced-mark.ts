@@ -1,7 +1,6 @@
 import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { replaceFile, syncDirectory } from '../../base/util/files.ts';
+import { removeFile, replaceFile } from '../../base/util/files.ts';
 
 /*
  * An empty file that marks a store while lmdb writes it without syncing. A power failure can leave
@@ -19,6 +18,5 @@ export async function markUnsynced(dir: string): Promise<void> {
 }
 
 export async function markSynced(dir: string): Promise<void> {
-  await rm(join(dir, MARK));
-  await syncDirectory(dir);
+  await removeFile(join(dir, MARK));
 }

@@ -53,6 +53,7 @@ test('a store whose directory is removed while it is open fails and rejects furt
   writeFileSync(dir, 'no folder');
   await expect(store.releaseMapped()).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
   await expect(store.load(() => undefined)).rejects.toMatchObject({ code: 'STATE_DAMAGED' });
+  await store.close();
 });
 
 test('a copy of a store accepts a transaction that frees very many pages', async () => {
@@ -111,6 +112,17 @@ test.each([
   await store.commit({ ...store.meta, position: { index: 12, term: 1 } }, () => undefined);
   await store.close();
   expect(await positionIn(dir)).toBe(12);
+});
+
+test('a commit depends on no later flush, which could succeed without its pages', async () => {
+  const file = join(dir, 'data.mdb');
+  await positionIn(dir);
+  const store = await Store.open(dir, 5n);
+  const flushed = readFileSync(file).subarray(FLUSHED.begin, FLUSHED.end);
+  await store.commit({ ...store.meta, position: { index: 9, term: 1 } }, () => undefined);
+  await store.close();
+  writeFileSync(file, readFileSync(file).fill(flushed, FLUSHED.begin, FLUSHED.end));
+  expect(await positionIn(dir)).toBe(9);
 });
 
 test('a copy that is made during a commit has matching data and position', async () => {

@@ -11,8 +11,9 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { errorText, SyncerError } from '../../../base/errors/errors.ts';
+import { syncDirectorySync } from '../../../base/util/files.ts';
 
 const SUFFIX = '.json';
 /** A directory that was modified more recently than this may change again without a new mtime. */
@@ -94,6 +95,7 @@ export class HeldAuthFiles implements HeldAuthStore {
     this.#cachedMtimeNs = -1n;
     try {
       mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
+      syncDirectorySync(dirname(this.#dir));
       const path = this.#path(item);
       const file = openSync(`${path}.tmp`, 'w', 0o600);
       try {
@@ -103,11 +105,12 @@ export class HeldAuthFiles implements HeldAuthStore {
         closeSync(file);
       }
       renameSync(`${path}.tmp`, path);
-      const dir = openSync(this.#dir, 'r');
       try {
-        fsyncSync(dir);
-      } finally {
-        closeSync(dir);
+        syncDirectorySync(this.#dir);
+      } catch (error) {
+        // A retry would take the file for durable.
+        rmSync(path);
+        throw error;
       }
     } catch (error) {
       throw this.#dataDirError(error);
