@@ -1,4 +1,4 @@
-import { open, readFile, stat, writeFile } from 'node:fs/promises';
+import { open, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { SyncerError, systemCode } from '../../base/errors/errors.ts';
 
@@ -50,6 +50,10 @@ export async function checkStateFile(dir: string): Promise<boolean> {
 export async function recordStateSize(dir: string): Promise<void> {
   const size = (await sizeOf(join(dir, FILE))) ?? 0;
   await writeFile(join(dir, SIZE_FILE), String(size), { mode: 0o600 });
+}
+
+export async function removeStateFile(dir: string): Promise<void> {
+  for (const name of [SIZE_FILE, FILE]) await rm(join(dir, name), { force: true });
 }
 
 async function sizeOf(path: string): Promise<number | undefined> {

@@ -8,7 +8,7 @@ import type { AlarmState, AuthState, MembershipState } from '../../base/model/ch
 import { NEW_MEMBERSHIP } from '../../base/model/membership.ts';
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import { withTask } from '../../base/tasks.ts';
-import { makeDirectory, syncDirectory } from '../../base/util/files.ts';
+import { makeDirectory } from '../../base/util/files.ts';
 import { undoOnError } from '../../base/util/undo-on-error.ts';
 import {
   decodeAlarms,
@@ -29,8 +29,8 @@ import {
   redoName,
   type TableWrite,
 } from './redo.ts';
-import { checkStateFile, recordStateSize } from './state-file.ts';
-import { markSynced, markUnsynced } from './unsynced-mark.ts';
+import { checkStateFile, recordStateSize, removeStateFile } from './state-file.ts';
+import { isUnsynced, markSynced, markUnsynced } from './unsynced-mark.ts';
 import { commitError, openError, writeError } from './write-error.ts';
 
 const FORMAT_VERSION = 1;
@@ -120,7 +120,9 @@ export class Store {
   static async open(dir: string, clusterId: bigint, kind?: SourceKind): Promise<Store> {
     try {
       await makeDirectory(dir);
+      if (isUnsynced(dir)) await removeStateFile(dir);
       if (await checkStateFile(dir)) await rollBackUnflushed(dir);
+      else await markUnsynced(dir);
       const env = openFile(dir);
       return await undoOnError(
         () => new Store(dir, env).#recover(clusterId, kind),
@@ -141,7 +143,7 @@ export class Store {
     if (await this.#redo()) this.#committedMeta = read();
     if (kind === 'watch') await this.#convertToRevisions(clusterId);
     await recordStateSize(this.#dir);
-    await syncDirectory(this.#dir);
+    await markSynced(this.#dir);
     return this;
   }
 

@@ -3,8 +3,9 @@ import { join } from 'node:path';
 import { removeFile, replaceFile } from '../../base/util/files.ts';
 
 /*
- * An empty file that marks a store while lmdb writes it without syncing. A power failure can leave
- * any mixture of old and new pages in such a store, so it must be deleted without being opened.
+ * An empty file that marks a store while it is being created or bulk loaded. A power failure or a
+ * failed fsync can leave any mixture of old and new pages in such a store, so it must be deleted
+ * without being opened.
  */
 
 const MARK = 'UNSYNCED';
@@ -17,6 +18,7 @@ export async function markUnsynced(dir: string): Promise<void> {
   await replaceFile(join(dir, MARK), '');
 }
 
+/** Also makes the names of the store's files durable. */
 export async function markSynced(dir: string): Promise<void> {
   await removeFile(join(dir, MARK));
 }

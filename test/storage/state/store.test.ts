@@ -141,6 +141,15 @@ test('a copy that is made during a commit has matching data and position', async
   expect(values).toEqual(Array(5_000).fill(copy.meta.position.index));
 });
 
+test('a store whose creation has failed is created again, whatever the disk has kept', async () => {
+  // This makes the last write of the creation fail.
+  mkdirSync(join(dir, 'data.size'));
+  await expect(Store.open(dir, 5n)).rejects.toMatchObject({ code: 'STATE_WRITE' });
+  rmSync(join(dir, 'data.size'), { recursive: true });
+  writeFileSync(join(dir, 'data.mdb'), Buffer.alloc(8_192));
+  expect(await positionIn(dir)).toBe(0);
+});
+
 test('refuses a store in another format', async () => {
   await (await Store.open(dir, 5n)).close();
   const env = open<Buffer, Buffer>({ path: dir, encoding: 'binary', maxDbs: 8 });
