@@ -60,6 +60,8 @@ export function completeCommands(
     const readsHistory = command === 'history' || command === 'undo';
     const added = [...flagsFor(command, flags), ...(readsHistory ? inputFlags : [])];
     const present = new Set(line.split(' ').map(flagName));
+    // These are other inputs, which it conflicts with.
+    if (present.has('--from-cluster')) present.add('--from-wal').add('--snapshot');
     return `\`etcd-syncer ${[line, ...added.filter(flag => !present.has(flagName(flag)))].join(' ')}\``;
   });
 }

@@ -23,6 +23,15 @@ export interface Selection {
   readonly times?: Interval | undefined;
   readonly users?: readonly ByteString[] | undefined;
   readonly onlyDeletes?: boolean | undefined;
+  /** The revisions are a namespace's deletion, whose compacted part `undo` infers from two snapshots. */
+  readonly isDeletion?: boolean;
+}
+
+/** @param parts not empty */
+export function unionOf(parts: readonly Interval[]): Intervals {
+  const from = Math.min(...parts.map(part => part.from));
+  const to = Math.max(...parts.map(part => part.to));
+  return parts.length > 1 ? { from, to, parts } : { from, to };
 }
 
 export function includes({ from, to, parts }: Intervals, value: number): boolean {

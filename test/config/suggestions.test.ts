@@ -70,3 +70,10 @@ test.each([
   const config = folder.write('config.yaml', text);
   expect(Object.keys(loadConfig({ ...flags, config }, variables).serviceFlags)).toEqual(expected);
 });
+
+test('--from-cluster replaces the other inputs, and keeps the endpoints', () => {
+  const inputs = ['--snapshot=a.db', '--from-wal=wal', '--endpoints=a:1'];
+  expect(completeCommands('`etcd-syncer history --from-cluster`', {}, inputs)).toBe(
+    '`etcd-syncer history --from-cluster --endpoints=a:1`',
+  );
+});

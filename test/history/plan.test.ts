@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import { describeUnsearched } from '../../src/cli/history/report.ts';
+import { selectionOf } from '../../src/cli/history/selection.ts';
 import { EntryType } from '../../src/etcd/wire/types.ts';
 import { EntryFilter } from '../../src/history/entry-filter.ts';
 import { listHistory } from '../../src/history/list.ts';
@@ -15,6 +16,7 @@ import { ALWAYS, type Selection } from '../../src/history/selection.ts';
 import { decide, type Overrides } from '../../src/history/undo/decide.ts';
 import { findDeletion } from '../../src/history/undo/namespace.ts';
 import { digestOf, RevertPlan } from '../../src/history/undo/plan.ts';
+import { findScope } from '../../src/history/undo/scope.ts';
 import { earliestTime, findSpan } from '../../src/history/undo/span.ts';
 import { SnapshotFile } from '../../src/storage/snapshot/snapshot-file.ts';
 import { CLUSTER_ID, compact, del, put, Recording } from './recording.ts';
@@ -195,16 +197,66 @@ test.each<[Uint8Array[], string]>([
   [[ACTIVE, TERMINATING, del(NAMESPACE), TERMINATING, del(NAMESPACE)], '3..6'],
   [[ACTIVE, del(NAMESPACE)], '3..3'],
   [[ACTIVE, TERMINATING], 'still terminating'],
-  [[ACTIVE], 'was not deleted'],
+  [[ACTIVE], 'none'],
   [[ACTIVE, TERMINATING, compact(3), del(NAMESPACE)], 'began to terminate before'],
-  [[put(NAMESPACE, 'k8s:enc:aescbc:v1:key')], 'encrypted'],
+  [[put(NAMESPACE, 'k8s:enc:aescbc:v1:key')], 'none'],
+  [[put(NAMESPACE, 'k8s:enc:aescbc:v1:key'), del(NAMESPACE)], 'encrypted'],
 ])("a namespace's deletion %#", async (requests, expected) => {
   await using input = await record(...requests);
   const found = await findDeletion(input.rows, 'shop', {}, input.workspace).then(
-    ({ from, to }) => `${from}..${to}`,
+    deletion => (deletion ? `${deletion.from}..${deletion.to}` : 'none'),
     error => error.message,
   );
   expect(found).toContain(expected);
+});
+
+const secret = (name: string): string => `/registry/secrets/shop/${name}`;
+const SLOW_DELETION = [
+  ...[ACTIVE, put(secret('a'), '1'), put(secret('b'), '1'), put(secret('c'), '1')],
+  ...[TERMINATING, del(secret('a')), put(secret('c'), '{"metadata":{"deletionTimestamp":"t"}}')],
+  ...[del(secret('b')), TERMINATING, del(secret('c')), del(NAMESPACE), put('other')],
+];
+
+async function scopeOf(timelines: Timeline[], workspace: Workspace, flags = {}) {
+  const given = selectionOf({ namespace: 'shop', ...flags });
+  return await findScope({ timelines, given, namespace: 'shop', isPartial: false, workspace });
+}
+
+test.each([
+  ['the start', 5, 8],
+  ['the middle', 7, 10],
+  ['the end', 8, 12],
+  ['all', 5, 13],
+])(
+  'a namespace comes back from two snapshots that lack %s of its deletion',
+  async (_, saved, compacted) => {
+    await using input = await record(...SLOW_DELETION, compact(compacted));
+    const timelines = await copies(input.recording, saved - 1);
+    expect(timelines[0]?.endsInGap).toBe(true);
+    const { selection } = await scopeOf(timelines, input.workspace);
+    expect(await input.plan(timelines, selection)).toEqual([
+      `${NAMESPACE}={"metadata":{}}`,
+      ...['a', 'b', 'c'].map(name => `${secret(name)}=1`),
+    ]);
+  },
+);
+
+test('without the start of a deletion, the advice restores the remaining objects', async () => {
+  await using input = await record(...SLOW_DELETION, compact(7));
+  const { rows, workspace } = input;
+  await expect(scopeOf(rows, workspace)).rejects.toThrow(`with --exclude=${NAMESPACE}`);
+  const { selection } = await scopeOf(rows, workspace, { exclude: [NAMESPACE] });
+  expect(await input.plan(rows, selection)).toEqual([`${secret('b')}=1`, `${secret('c')}=1`]);
+});
+
+test("a namespace's deletion is undone as a whole, and the deletes around it are named", async () => {
+  const other = [put(secret('x')), del(secret('x'))];
+  await using input = await record(...other, ...SLOW_DELETION, ACTIVE, ...other);
+  const scope = (flags: object) => scopeOf(input.rows, input.workspace, flags);
+  const { selection, omitted } = await scope({ deletes: true });
+  expect([selection.revisions, omitted]).toEqual([{ from: 8, to: 14 }, only(3, 18).revisions]);
+  expect((await scope({ revisions: omitted })).selection.revisions).toEqual(omitted);
+  expect((await scope(only(14))).selection.revisions).toEqual(selection.revisions);
 });
 
 type Value = string | undefined;

@@ -18,7 +18,20 @@ export function servicesUnder(dir: string): Record<string, string> {
 /** Keeps the services of concurrent tests, and the developer's own, from finding each other. */
 export const NO_LOCAL_SERVICES = servicesUnder('/nonexistent');
 
+/** The developer's settings for etcdctl must not lead a command to a real cluster. */
+const NO_ETCDCTL = Object.fromEntries(
+  Object.keys(process.env).flatMap(name =>
+    name.startsWith('ETCDCTL_') ? [[name, undefined]] : [],
+  ),
+);
+
 /** The host's extra CAs must not decide a test, and reading them would slow down every start. */
 export function programEnvironment(added: NodeJS.ProcessEnv = {}): NodeJS.ProcessEnv {
-  return { ...process.env, NODE_EXTRA_CA_CERTS: undefined, ...NO_LOCAL_SERVICES, ...added };
+  return {
+    ...process.env,
+    NODE_EXTRA_CA_CERTS: undefined,
+    ...NO_ETCDCTL,
+    ...NO_LOCAL_SERVICES,
+    ...added,
+  };
 }

@@ -87,7 +87,7 @@ interface Misread {
   readonly login?: string | undefined;
 }
 
-export function requireUnambiguous(line: CommandLine, { keyFile, login }: Misread): void {
+function requireUnambiguous(line: CommandLine, { keyFile, login }: Misread): void {
   const hasPassword = line.has('--password');
   const problems = [
     keyFile && "--key selects an etcd key here, and the certificate's private key is --source-key",

@@ -2,13 +2,20 @@ import type { Command } from 'commander';
 import { formatEntries } from '../../base/util/units.ts';
 import { type ListItem, listHistory } from '../../history/list.ts';
 import { ALWAYS, type Selection } from '../../history/selection.ts';
+import { namesCluster } from '../../pair/live-cluster.ts';
 import { printLines } from '../terminal/command-io.ts';
+import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
 import { addInputFlags, type InputFlags } from './flags.ts';
 import { type HistoryInput, warnOfLaterWrites, withHistory } from './input.ts';
 import { printRawValue, type RawChoice, rawOption } from './raw.ts';
 import { describeUnsearched, jsonLines, type ListStyle, textLines } from './report.ts';
-import { addSelectionFlags, type SelectionFlags, selectionOf } from './selection.ts';
+import {
+  addSelectionFlags,
+  type SelectionFlags,
+  selectionOf,
+  withFixedTimes,
+} from './selection.ts';
 
 interface HistoryFlags extends InputFlags, SelectionFlags, ListStyle {
   readonly raw?: RawChoice;
@@ -32,12 +39,14 @@ export function historyCommand(parent: Command): void {
     .action((flags: HistoryFlags) => {
       const selection = selectionOf(flags);
       const needs = { revision: (selection.revisions ?? ALWAYS).to };
-      return withHistory(flags, input => printHistory(flags, selection, input), needs);
+      const line = CommandLine.of(command);
+      return withHistory(flags, input => printHistory(flags, line, selection, input), needs);
     });
 }
 
 async function printHistory(
   flags: HistoryFlags,
+  line: CommandLine,
   selection: Selection,
   input: HistoryInput,
 ): Promise<void> {
@@ -46,9 +55,11 @@ async function printHistory(
   if (flags.raw) return await printRawValue(items, flags.raw);
   const linesOf = flags.json ? jsonLines : textLines;
   let entries = 0;
+  let hasWrites = false;
   let end: Extract<ListItem, { kind: 'end' }> | undefined;
   for await (const item of items) {
     if (item.kind === 'entry') entries += 1;
+    hasWrites ||= item.kind === 'entry' && item.writes.length > 0;
     if (item.kind === 'end') end = item;
     await printLines(linesOf(item, flags));
   }
@@ -58,4 +69,9 @@ async function printHistory(
   await printLines([
     flags.json ? JSON.stringify({ type: 'end', entries }) : `${formatEntries(entries)} listed.`,
   ]);
+  const knowsCluster = input.cluster !== undefined || namesCluster(input.context.config);
+  if (hasWrites && knowsCluster && !flags.json && Object.values(selection).some(Boolean)) {
+    const undo = withFixedTimes(line, flags).forCommand('undo').without('--values', '--all-keys');
+    process.stderr.write(`To plan the undo of these writes:\n  ${undo}\n`);
+  }
 }

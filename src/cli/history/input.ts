@@ -32,8 +32,7 @@ import {
   namesCluster,
 } from '../../pair/live-cluster.ts';
 import { currentConfigOf } from '../options/current-config.ts';
-import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
-import { runnable } from '../terminal/runnable.ts';
+import { interruptSignal, printNote, stderrLogger } from '../terminal/command-io.ts';
 import { downloadCluster } from './download.ts';
 import { endpointsOf, type InputFlags } from './flags.ts';
 
@@ -55,6 +54,8 @@ export interface HistoryInput {
   /** An estimate from above, which includes the timelines that --timeline leaves out. */
   readonly highestRevision: number;
   readonly workspace: Workspace;
+  /** True if no input covers all of the selection, so that the command should do with this one. */
+  readonly isPartial: boolean;
 }
 
 type Work<T> = (input: HistoryInput) => Promise<T>;
@@ -63,6 +64,8 @@ interface Needs {
   readonly cluster?: boolean;
   /** The last revision that is selected. */
   readonly revision?: number;
+  /** True if the command can be run again with `isPartial`. */
+  readonly acceptsPart?: boolean;
   /** The default for the temporary files. */
   readonly workDir?: string;
 }
@@ -96,9 +99,16 @@ export async function withHistory<T>(
       signal: interruptSignal('the command was interrupted'),
     });
     const session = { context, workspace, needs, copiesDir };
-    const run = (all: readonly Timeline[], live: LiveCluster | undefined): Promise<T> =>
-      work({ ...session, cluster: live, ...selectTimelines(all, live, flags) });
-    return await runWithFallback(flags, session, cluster, run);
+    const tried: HistoryInput[] = [];
+    const run = (all: readonly Timeline[], live: LiveCluster | undefined): Promise<T> => {
+      const selected = selectTimelines(all, live, flags);
+      const input = { ...session, ...selected, cluster: live, isPartial: false };
+      tried.push(input);
+      return work(input);
+    };
+    return await runWithFallback(flags, session, cluster, run).catch(error =>
+      runOnPart(needs.acceptsPart ? tried : [], work, error),
+    );
   } catch (cause) {
     if (cause instanceof SyncerError || systemCode(cause) === undefined) throw cause;
     throw new SyncerError('DATA_DIR', errorText(cause), {}, { cause });
@@ -129,7 +139,7 @@ async function runWithFallback<T>(
       const newest = timelines.at(-1);
       if (newest && config.mode !== 'replica' && !isOriginOf(cluster, newest))
         throw new Error(`${describeCluster(cluster)} has other revisions; see --from-cluster`);
-      note(`${message}\nReading the cluster's own revisions instead.`);
+      printNote(`${message}\nReading the cluster's own revisions instead.`);
       return await run(await clusterTimelines(cluster, session), cluster);
     } catch (cause) {
       const isShort = !(cause instanceof SyncerError) || SHORTAGES.includes(cause.code);
@@ -138,6 +148,24 @@ async function runWithFallback<T>(
       throw new SyncerError(code, text, {}, { cause });
     }
   }
+}
+
+/** Runs `work` on the first input that has a part of the selection, or else throws `failure`. */
+async function runOnPart<T>(
+  inputs: readonly HistoryInput[],
+  work: Work<T>,
+  failure: unknown,
+): Promise<T> {
+  const isOutOfRange = (error: unknown): boolean => toSyncerError(error).code === 'HISTORY_RANGE';
+  if (!isOutOfRange(failure)) throw failure;
+  for (const input of inputs) {
+    try {
+      return await work({ ...input, isPartial: true });
+    } catch (error) {
+      if (!isOutOfRange(error)) throw error;
+    }
+  }
+  throw failure;
 }
 
 /** True for a snapshot alone, if its cluster has later revisions that are selected. */
@@ -151,7 +179,7 @@ async function continueSnapshot(
   cluster: LiveCluster,
   session: Session,
 ): Promise<Timeline[]> {
-  note(`${given.path} ends at revision ${given.to}. Reading the later ones from the cluster.`);
+  printNote(`${given.path} ends at revision ${given.to}. Reading the later ones from the cluster.`);
   try {
     return await clusterTimelines(cluster, session, given);
   } catch (cause) {
@@ -180,12 +208,12 @@ async function clusterTimelines(
     }
     const text = `${copy.path} is from before the cluster was restored or rebuilt (${conflict})`;
     if (copy === given) throw new SyncerError('HISTORY_OTHER_CLUSTER', text);
-    note(`${text}, so it is not used`);
+    printNote(`${text}, so it is not used`);
   }
   copies.push(newest);
   for (const { path, from, to } of copies.filter(copy => copy.path !== given?.path))
-    note(`revisions ${from} to ${to} are safe from compaction in ${path}`);
-  note('such a file holds all values, so delete it when you are done');
+    printNote(`revisions ${from} to ${to} are safe from compaction in ${path}`);
+  printNote('such a file holds all values, so delete it when you are done');
   return await timelinesOf(copies, clusterId);
 }
 
@@ -193,10 +221,6 @@ async function assumeUnrestored({ path }: ClusterCopy): Promise<string> {
   const { mtimeMs } = await stat(path);
   const age = formatSeconds(Math.max(0, Date.now() - mtimeMs) / 1_000);
   return `the cluster has not been restored since ${path} was saved, ${age} ago. That could not be verified`;
-}
-
-function note(text: string): void {
-  process.stderr.write(`note: ${runnable(text).split('\n').map(printable).join('\n')}\n`);
 }
 
 /** True if the service is extending the timeline with this cluster's writes. */
@@ -273,7 +297,7 @@ async function openTimelines(
     if (log !== undefined) return [await rawTimeline(log, backup, facts)];
   } catch (error) {
     if (snapshot === undefined || toSyncerError(error).code !== 'HISTORY_NO_BASE') throw error;
-    note(`${errorText(error)}\nReading the snapshot alone.`);
+    printNote(`${errorText(error)}\nReading the snapshot alone.`);
   }
   if (snapshot !== undefined) return [await snapshotTimeline(snapshot)];
   const text = `${config.dataDir} has no history and no raft log. To read the revisions that etcd still has, pass --from-cluster and --endpoints`;
@@ -307,7 +331,7 @@ function selectTimelines(
     throw new SyncerError('HISTORY_RANGE', text);
   }
   for (const { assumption } of selected)
-    if (assumption !== undefined) note(`the results are right only if ${assumption}`);
+    if (assumption !== undefined) printNote(`the results are right only if ${assumption}`);
   const ends = all.map(each => upperBound(each, 'revision'));
   return {
     timelines: selected.map(each => withVersion(each, etcdVersion)),

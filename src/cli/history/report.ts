@@ -6,7 +6,7 @@ import { formatCountOf } from '../../base/util/units.ts';
 import type { ListedEntry, ListItem } from '../../history/list.ts';
 import type { KeyWrite } from '../../history/replay/replay.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
-import { ALWAYS, type Interval, type Selection } from '../../history/selection.ts';
+import { ALWAYS, type Interval, type Intervals, type Selection } from '../../history/selection.ts';
 import type { TimeMark } from '../../history/store/time-marks.ts';
 import { compactedBetween } from '../../history/undo/span.ts';
 import { quoteReadable, readableJson, requoteReadable } from '../terminal/readable.ts';
@@ -57,7 +57,9 @@ export function describeUnsearched(
   fromMs = 0,
 ): string[] {
   const { start, rowsUpTo } = required(timelines[0], 'a timeline');
-  const lacks = ({ from, to }: Interval): boolean => revisions.from <= to && from <= revisions.to;
+  const { parts = [revisions] }: Intervals = revisions;
+  const lacks = ({ from, to }: Interval): boolean =>
+    parts.some(part => part.from <= to && from <= part.to);
   const warnings = compactedBetween(timelines)
     .filter(lacks)
     .map(({ from, to }) => `revisions ${from} to ${to} were not searched${COMPACTED}`);

@@ -9,9 +9,11 @@ import {
   type KeyTest,
   keyTestOf,
   type Selection,
+  unionOf,
 } from '../../history/selection.ts';
 import type { Mapping } from '../../pair/undo-mapping.ts';
 import { parseCount } from '../options/command-options.ts';
+import type { CommandLine } from './command-line.ts';
 import { parseTime } from './parse-time.ts';
 
 /* The flags with which `history` and `undo` select writes. */
@@ -84,13 +86,20 @@ function selectedKeys(flags: SelectionFlags, nameOf?: Mapping): KeyTest | undefi
 
 /** Parses a list of `A..B`, `A..`, `..B` and `A`. */
 export function parseRevisions(text: string, previous?: Intervals): Intervals {
-  const parts = [
-    ...(previous?.parts ?? (previous ? [previous] : [])),
-    ...text.split(',').map(parseRange),
-  ];
-  const from = Math.min(...parts.map(part => part.from));
-  const to = Math.max(...parts.map(part => part.to));
-  return parts.length > 1 ? { from, to, parts } : { from, to };
+  const earlier = previous?.parts ?? (previous ? [previous] : []);
+  return unionOf([...earlier, ...text.split(',').map(parseRange)]);
+}
+
+export function formatRevisions(revisions: Intervals): string {
+  const { parts = [revisions] } = revisions;
+  return parts.map(({ from, to }) => (from === to ? from : `${from}..${to}`)).join();
+}
+
+/** A time such as `20m` would select other writes by the time that the command is run. */
+export function withFixedTimes(line: CommandLine, { since, until }: SelectionFlags): CommandLine {
+  const fix = (fixed: CommandLine, flag: string, timeMs: number | undefined): CommandLine =>
+    timeMs === undefined ? fixed : fixed.set(flag, new Date(timeMs).toISOString());
+  return fix(fix(line, '--since', since), '--until', until);
 }
 
 function parseRange(text: string): Interval {

@@ -4,14 +4,18 @@ import { isActive } from '../../checkpoint/upstream.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
 import { describeLosses } from '../../history/kubernetes.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
-import type { Intervals, Selection } from '../../history/selection.ts';
+import { ALWAYS, type Intervals, includes, type Selection } from '../../history/selection.ts';
 import { ACTIONS, type Action, isWrite, type Overrides } from '../../history/undo/decide.ts';
 import type { RevertPlan } from '../../history/undo/plan.ts';
+import type { Scope } from '../../history/undo/scope.ts';
+import { compactedBetween } from '../../history/undo/span.ts';
 import type { KeyAction } from '../../history/undo/undo.ts';
 import { describeCluster, type LiveCluster, sideOf } from '../../pair/live-cluster.ts';
 import { quoteReadable, readableJson } from '../terminal/readable.ts';
-import { describeUncertainty } from './input.ts';
-import { keyFields } from './report.ts';
+import { runnable } from '../terminal/runnable.ts';
+import { describeUncertainty, type HistoryInput } from './input.ts';
+import { describeUnsearched, keyFields } from './report.ts';
+import { formatRevisions } from './selection.ts';
 
 export interface UndoReport {
   readonly cluster: LiveCluster;
@@ -20,13 +24,14 @@ export interface UndoReport {
   readonly plan: RevertPlan;
   /** Why the plan may not know all later writes. */
   readonly blindSpot: string | undefined;
-  /** The parts of the selection that the input lacks. */
-  readonly unsearched: readonly string[];
+  /** The parts of the selection that the plan leaves out. */
+  readonly omissions: readonly string[];
   readonly actions: readonly KeyAction[];
   /** Of the keys that are, or would be, written. */
   readonly endedLeases: number;
   readonly overrides: Overrides;
   readonly isApplied: boolean;
+  readonly applyCommand: string;
 }
 
 const WORDING: Readonly<Record<Action, string>> = {
@@ -57,7 +62,7 @@ export function* planLines(report: UndoReport): Generator<string> {
 
 /** @param overtaken the keys that were planned, but could not be written */
 export function* resultLines(
-  { actions, isApplied }: UndoReport,
+  { actions, isApplied, applyCommand }: UndoReport,
   overtaken: readonly KeyAction[],
 ): Generator<string> {
   if (overtaken.length > 0) yield 'These keys were not written after all:';
@@ -72,7 +77,7 @@ export function* resultLines(
     ? `${formatCountOf(actions.length, 'key')}: ${parts.join(', ')}.`
     : 'The selected writes left no key changed.';
   if (!isApplied && counts.some(([action]) => isWrite(action)))
-    yield 'Nothing was written. Add --apply to carry out this plan.';
+    yield `Nothing was written. To carry out this plan:\n  ${applyCommand}`;
 }
 
 export function undoJson(report: UndoReport): string {
@@ -96,8 +101,44 @@ export function undoJson(report: UndoReport): string {
   });
 }
 
+/** @param lag says that the cluster has later writes than the input */
+export function describeOmissions(
+  { timelines, isPartial }: HistoryInput,
+  given: Selection,
+  { selection, omitted }: Scope,
+  lag: string | undefined,
+): string[] {
+  if (selection.isDeletion) {
+    const gaps = compactedBetween(timelines).filter(({ to }) =>
+      includes(selection.revisions ?? ALWAYS, to),
+    );
+    return [
+      ...gaps.map(
+        ({ from, to }) =>
+          `etcd has compacted revisions ${from} to ${to}. The objects that were deleted in them come back as they were in revision ${from - 1}, if they existed then`,
+      ),
+      ...(omitted
+        ? [
+            `this plan has only the namespace's deletion. For the other selected writes, repeat the command, but with --revisions=${formatRevisions(omitted)}`,
+          ]
+        : []),
+    ];
+  }
+  const isOpen = [given.revisions, given.times].every(each => (each ?? ALWAYS).to === ALWAYS.to);
+  const later = `${lag}, so later writes were not searched: list them with \`etcd-syncer history --from-cluster\`, and undo them with --revisions`;
+  return [
+    ...(isPartial
+      ? [
+          'the input does not cover all of the selection, so this plan has the writes that `history` lists',
+        ]
+      : []),
+    ...describeUnsearched(timelines, given, selection.times?.from),
+    ...(lag && (isOpen || isPartial) ? [runnable(later)] : []),
+  ];
+}
+
 function warningsOf(report: UndoReport): string[] {
-  const { cluster, unsearched, plan, actions, endedLeases, overrides } = report;
+  const { cluster, omissions, plan, actions, endedLeases, overrides } = report;
   const isOldSource =
     cluster.primary === 'destination' && sideOf(cluster, cluster.clusterId) === 'source';
   const upstream = cluster.checkpoints.find(isActive)?.clusterId.toString(16);
@@ -107,7 +148,7 @@ function warningsOf(report: UndoReport): string[] {
     isOldSource && 'the standby has been promoted, so clients should no longer use this cluster',
     upstream &&
       `this cluster is a standby of cluster ${upstream}. For keys that are replicated from there, undo the writes there instead`,
-    ...unsearched,
+    ...omissions,
     plan.authChanges > 0 &&
       `${formatCountOf(plan.authChanges, 'change')} to users and roles in this range will not be undone`,
     plan.outOfScope > 0 &&

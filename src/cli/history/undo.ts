@@ -1,31 +1,46 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { parseDuration } from '../../config/values.ts';
 import { ALWAYS, type Selection } from '../../history/selection.ts';
-import type { Overrides } from '../../history/undo/decide.ts';
-import { findDeletion } from '../../history/undo/namespace.ts';
+import type { Action, Overrides } from '../../history/undo/decide.ts';
 import { RevertPlan } from '../../history/undo/plan.ts';
-import { earliestTime, findSpan } from '../../history/undo/span.ts';
+import { findScope, type Scope } from '../../history/undo/scope.ts';
+import { findSpan } from '../../history/undo/span.ts';
 import { type KeyAction, Undo } from '../../history/undo/undo.ts';
-import { isOriginOf } from '../../pair/live-cluster.ts';
+import { isOriginOf, type LiveCluster } from '../../pair/live-cluster.ts';
 import { planFromCluster } from '../../pair/recent-writes.ts';
 import { checkpointKeysOf, findMapping, requireUnmirrored } from '../../pair/undo-mapping.ts';
 import { parseClusterId } from '../options/command-options.ts';
 import { printLines } from '../terminal/command-io.ts';
+import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
 import { addInputFlags, endpointsOf, type InputFlags } from './flags.ts';
 import { describeLag, type HistoryInput, isRecordedFrom, withHistory } from './input.ts';
-import { describeUnsearched } from './report.ts';
-import { addSelectionFlags, type SelectionFlags, selectionOf } from './selection.ts';
-import { planLines, resultLines, type UndoReport, undoJson } from './undo-report.ts';
+import {
+  addSelectionFlags,
+  formatRevisions,
+  type SelectionFlags,
+  selectionOf,
+  withFixedTimes,
+} from './selection.ts';
+import {
+  describeOmissions,
+  planLines,
+  resultLines,
+  type UndoReport,
+  undoJson,
+} from './undo-report.ts';
 
 interface UndoFlags extends InputFlags, SelectionFlags, Overrides {
   readonly allowCluster?: bigint;
   readonly apply?: boolean;
 }
+
+/** These lose a value that the cluster has now. */
+const DESTRUCTIVE: readonly Action[] = ['revert', 'delete'];
 
 const EXAMPLES = `
 Examples:
@@ -52,35 +67,33 @@ export function undoCommand(parent: Command): void {
     .option('--json', 'print a JSON object');
   addConnectionOptions(addInputFlags(command), 'undo')
     .addHelpText('after', EXAMPLES)
-    .hook('preAction', () => requireBounds(command))
     .action((flags: UndoFlags) => {
       const selection = selectionOf(flags);
-      const needs = { cluster: true, revision: (selection.revisions ?? ALWAYS).to };
-      return withHistory(flags, input => runUndo(flags, selection, input), needs);
+      const needs = {
+        cluster: true,
+        acceptsPart: true,
+        revision: (selection.revisions ?? ALWAYS).to,
+      };
+      const line = withFixedTimes(CommandLine.of(command), flags);
+      return withHistory(flags, input => runUndo(flags, line, input), needs);
     });
 }
 
-/** Otherwise every write of the history would be selected, or whatever arrives until --apply. */
-function requireBounds(command: Command): void {
-  const { revisions, since, user, deletes, namespace } = command.opts<UndoFlags>();
-  if (revisions !== undefined && !(revisions.from > 0 && Number.isFinite(revisions.to)))
-    command.error("error: option '--revisions' must name both ends, as in 4711..5002");
-  if ([revisions, since, user, namespace].some(flag => flag !== undefined) || deletes) return;
-  command.error(
-    'error: select the writes with --revisions, --since, --user, --deletes or --namespace',
-  );
-}
-
-async function runUndo(flags: UndoFlags, given: Selection, input: HistoryInput): Promise<void> {
+async function runUndo(flags: UndoFlags, line: CommandLine, input: HistoryInput): Promise<void> {
   const { context, timelines, workspace } = input;
   const { allowCluster, namespace, apply = false, json } = flags;
   const cluster = required(input.cluster, 'a cluster');
   const { config } = context;
-  const bounded = await withinHistory(given, namespace, input);
-  const span = await findSpan(timelines, bounded);
+  const given = selectionOf(flags);
+  const scope = await findScope({
+    ...input,
+    given: withEitherName(flags, input, cluster),
+    namespace,
+  });
+  const span = await findSpan(timelines, scope.selection);
   const { timeline } = required(span.at(-1), 'a timeline');
   const nameOf = findMapping(config, cluster, timeline, allowCluster);
-  const selection = { ...bounded, isSelected: selectionOf(flags, nameOf).isSelected };
+  const selection = { ...scope.selection, isSelected: selectionOf(flags, nameOf).isSelected };
 
   const checkpointKeys = checkpointKeysOf(config, cluster);
   const options = { timelines, span, selection, nameOf, checkpointKeys, workspace };
@@ -99,45 +112,60 @@ async function runUndo(flags: UndoFlags, given: Selection, input: HistoryInput):
   const actions = await undo.check();
   const revision = cluster.revision ?? undo.revision;
   const lag = describeLag({ cluster: { ...cluster, revision } }, timeline, plan.endRevision);
-  const isOpen = !(selection.revisions || flags.until);
+  const isHeld =
+    apply && scope.isInferred && actions.some(({ action }) => DESTRUCTIVE.includes(action));
   const report: UndoReport = {
     cluster,
     timeline: span[0]?.timeline ?? timeline,
     selection,
     plan,
     blindSpot: plan.blindSpot ?? lag,
-    unsearched: [
-      ...(selection.revisions ? [] : describeUnsearched(timelines, given, selection.times?.from)),
-      ...(isOpen && lag
-        ? [
-            `${lag}, so later writes were not searched: list them with \`etcd-syncer history --from-cluster\`, and undo them with --revisions`,
-          ]
-        : []),
-    ],
+    omissions: describeOmissions(input, given, scope, lag),
     actions,
     endedLeases: undo.endedLeases.size,
     overrides: flags,
-    isApplied: apply,
+    isApplied: apply && !isHeld,
+    applyCommand: applyCommandOf(line, scope),
   };
   if (!json) await printLines(planLines(report));
+  if (isHeld) {
+    const text = `nothing was written, because the plan reverts or deletes keys, and the selection ${input.isPartial ? 'reaches beyond the input' : 'has no start'}. To carry it out, name its revisions:\n  ${report.applyCommand}`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
   const overtaken = apply ? await undo.apply(actions) : [];
   await printLines(json ? [undoJson(report)] : resultLines(report, overtaken));
   if (apply) requireNoRefusal(actions);
 }
 
-/** Narrows a selection to a namespace's deletion, or to the times that the history has. */
-async function withinHistory(
-  given: Selection,
-  namespace: string | undefined,
-  { timelines, workspace }: HistoryInput,
-): Promise<Selection> {
-  if (namespace !== undefined) {
-    const revisions = await findDeletion(timelines, namespace, given, workspace);
-    // A deletion begins with puts that mark the objects. With the marks, they would be deleted again.
-    return { ...given, revisions, times: undefined, onlyDeletes: false };
-  }
-  const from = await earliestTime(timelines, given.times);
-  return from === undefined ? given : { ...given, times: { ...ALWAYS, ...given.times, from } };
+/** Filters also take a key's name in a mirror, which depends on the timeline that has the writes. */
+function withEitherName(
+  flags: UndoFlags,
+  { context, timelines }: HistoryInput,
+  cluster: LiveCluster,
+): Selection {
+  const mappings = timelines.flatMap(timeline => {
+    try {
+      return findMapping(context.config, cluster, timeline, flags.allowCluster);
+    } catch (error) {
+      // The refusal is repeated if the plan needs this timeline.
+      if (toSyncerError(error).code === 'HISTORY_OTHER_CLUSTER') return [];
+      throw error;
+    }
+  });
+  return selectionOf(flags, key =>
+    mappings.map(map => map(key)).find(name => name && name !== key),
+  );
+}
+
+function applyCommandOf(
+  line: CommandLine,
+  { selection: { revisions }, isInferred }: Scope,
+): string {
+  const exact =
+    isInferred && revisions
+      ? line.without('--since', '--until').set('--revisions', formatRevisions(revisions))
+      : line;
+  return String(exact.without('--dry-run').set('--apply'));
 }
 
 function requireNoRefusal(actions: readonly KeyAction[]): void {

@@ -7,12 +7,13 @@ import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
 import { WriteBehind } from '../../storage/snapshot/write-behind.ts';
 import { EntryFilter } from '../entry-filter.ts';
-import { isKubernetes } from '../kubernetes.ts';
+import { isKubernetes, isTerminating } from '../kubernetes.ts';
 import type { Uncertainty } from '../replay/carried.ts';
 import { type KeyWrite, Replay, type Replayed, writesOf } from '../replay/replay.ts';
 import type { Timeline } from '../replay/timeline.ts';
 import type { Workspace } from '../replay/workspace.ts';
-import { ALWAYS, type Interval, type Selection, selectsWrite } from '../selection.ts';
+import { ALWAYS, type Interval, includes, type Selection, selectsWrite } from '../selection.ts';
+import { compactedWrites } from './compacted-writes.ts';
 import type { Span, SpanPart } from './span.ts';
 
 /** A key's record before the writes. The value is in a file, since there can be gigabytes. */
@@ -172,7 +173,9 @@ export class RevertPlan implements AsyncDisposable {
     const interest = { selection, keys: this.#keys.keys() };
     await using replay = await Replay.open(timeline, base, workspace, interest);
     const { state } = replay;
-    if (state.revision > this.endRevision) this.#noteMissedWrites(state);
+    if (selection.isDeletion && includes(selection.revisions ?? ALWAYS, timeline.start.revision))
+      await this.#addCompacted(timeline);
+    else if (state.revision > this.endRevision) this.#noteMissedWrites(state);
     const filter = new EntryFilter(selection, indexes);
     const { to } = selection.revisions ?? ALWAYS;
     const hasEnded = (): boolean => state.revision >= to || state.resolved.index >= indexes.to;
@@ -194,6 +197,22 @@ export class RevertPlan implements AsyncDisposable {
     }
     if (!hadEnded) this.uncertain = uncertain ?? replay.uncertain;
     this.endRevision = state.revision;
+  }
+
+  /** Of the writes in the gap before `timeline`, deletes and deletion marks belong to a deletion. */
+  async #addCompacted(timeline: Timeline): Promise<void> {
+    const { timelines, selection, workspace } = this.#options;
+    const earlier = timelines[timelines.indexOf(timeline) - 1];
+    const { isSelected = () => true } = selection;
+    for await (const write of compactedWrites(earlier, timeline, isSelected, workspace.signal)) {
+      const { key, revision, previous, record } = write;
+      if (record && !isTerminating(record.value)) this.#noteLaterWrite(key, revision);
+      else
+        await this.#addWrite(write, revision, {
+          getKey: () => previous,
+          getLease: () => undefined,
+        });
+    }
   }
 
   /** The data after a gap shows which keys were written in it, though not when one was deleted. */

@@ -21,7 +21,7 @@ export type Span = readonly SpanPart[];
  */
 export async function findSpan(
   timelines: readonly Timeline[],
-  { revisions, times = ALWAYS }: Selection,
+  { revisions, times = ALWAYS, isDeletion }: Selection,
 ): Promise<Span> {
   const [since, until] = await Promise.all(
     [times.from - 1, times.to].map(at =>
@@ -29,14 +29,13 @@ export async function findSpan(
     ),
   );
   const first = revisions ? timelineFor(timelines, revisions) : (since?.timeline ?? timelines[0]);
-  const run = runsOf(timelines).find(each => each.some(timeline => timeline === first)) ?? [];
-  const ends = [since?.timeline, until?.timeline ?? (revisions ? first : timelines.at(-1))];
-  if (ends.some(end => end !== undefined && !run.includes(end))) {
-    const text = `the selection spans a gap: undo one timeline at a time with --timeline, the newest first. \`etcd-syncer history\` shows them`;
-    throw new SyncerError('HISTORY_RANGE', text, { isAmbiguous: true });
-  }
+  const last = until?.timeline ?? (revisions ? first : timelines.at(-1));
+  const run = requireOneRun(
+    timelines,
+    [first, since?.timeline, last].filter(each => each !== undefined),
+  );
   const read = run.filter(({ id }) => id >= (first?.id ?? 0));
-  if (revisions !== undefined) requireUncompacted(read, revisions);
+  if (revisions !== undefined && !isDeletion) requireUncompacted(read, revisions);
   return read.map((timeline, i) => {
     const from = since === undefined ? 0 : indexIn(timeline, since) + 1;
     const to = until === undefined ? ALWAYS.to : indexIn(timeline, until);
@@ -45,6 +44,17 @@ export async function findSpan(
     const base = timeline.bases.findLast(isBefore) ?? timeline.start;
     return { timeline, base, indexes: { from, to } };
   });
+}
+
+/** Returns the unbroken run of timelines that has all of `needed`. Throws HISTORY_RANGE. */
+export function requireOneRun(
+  timelines: readonly Timeline[],
+  needed: readonly Timeline[],
+): Timeline[] {
+  const run = runsOf(timelines).find(each => needed.every(timeline => each.includes(timeline)));
+  if (run !== undefined) return run;
+  const text = `the selection spans a gap: undo one timeline at a time with --timeline, the newest first. \`etcd-syncer history\` shows them`;
+  throw new SyncerError('HISTORY_RANGE', text, { isAmbiguous: true });
 }
 
 /** Returns the first time from which writes can be selected, if `times` begins before the history. */
