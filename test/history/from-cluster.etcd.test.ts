@@ -1,6 +1,6 @@
 // @module-tag nightly
 
-import { readdirSync } from 'node:fs';
+import { cpSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
@@ -83,6 +83,20 @@ test('--deletes does not bring a namespace back as terminating', async () => {
   await write(cluster, 'del', key);
   const selection = ['--namespace=shop', '--deletes'];
   await succeed('undo', '--from-cluster', ...flagsOf(cluster), ...selection, '--apply');
+  expect(await readContents(cluster.endpoints)).toEqual(good);
+});
+
+test("a namespace that was deleted after the input's end comes back from the cluster", async () => {
+  await using cluster = await EtcdCluster.start({ programs });
+  await write(cluster, 'put', '/registry/namespaces/shop', '{"metadata":{}}');
+  await write(cluster, 'put', '/registry/pods/shop/old', 'x');
+  await write(cluster, 'del', '/registry/pods/shop/old');
+  const good = await readContents(cluster.endpoints);
+  const dataDir = cluster.members[0]?.dataDir ?? '';
+  cpSync(join(dataDir, 'member', 'wal'), `${dataDir}.copy`, { recursive: true });
+  await write(cluster, 'del', '/registry/namespaces/shop');
+  const input = [`--from-wal=${dataDir}.copy`, ...flagsOf(cluster)];
+  await succeed('undo', ...input, '--namespace=shop', '--deletes', '--apply');
   expect(await readContents(cluster.endpoints)).toEqual(good);
 });
 

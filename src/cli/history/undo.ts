@@ -1,9 +1,13 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { fromByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
 import { parseDuration } from '../../config/values.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
+import { namespaceKey } from '../../history/kubernetes.ts';
 import { ALWAYS, type Selection } from '../../history/selection.ts';
 import type { Action, Overrides } from '../../history/undo/decide.ts';
 import { RevertPlan } from '../../history/undo/plan.ts';
@@ -112,6 +116,8 @@ async function runUndo(flags: UndoFlags, line: CommandLine, input: HistoryInput)
   const actions = await undo.check();
   const revision = cluster.revision ?? undo.revision;
   const lag = describeLag({ cluster: { ...cluster, revision } }, timeline, plan.endRevision);
+  if (namespace && lag && !(selection.isDeletion || given.revisions || given.times || input.isPartial))
+    await requireNamespace(client, namespace, lag);
   const isHeld =
     apply && scope.isInferred && actions.some(({ action }) => DESTRUCTIVE.includes(action));
   const report: UndoReport = {
@@ -155,6 +161,13 @@ function withEitherName(
   return selectionOf(flags, key =>
     mappings.map(map => map(key)).find(name => name && name !== key),
   );
+}
+
+/** A namespace that is gone was deleted after the input's end, so the cluster should be read. */
+async function requireNamespace(client: EtcdClient, name: string, lag: string): Promise<void> {
+  const found = await unlessDenied(client.range({ key: fromByteString(namespaceKey(name)) }));
+  if (found?.kvs.length === 0)
+    throw new SyncerError('HISTORY_RANGE', `the namespace ${name} is gone, but ${lag}`);
 }
 
 function applyCommandOf(

@@ -45,7 +45,7 @@ export async function findScope(request: ScopeRequest): Promise<Scope> {
     return { selection: { ...given, ...whole }, isInferred: false, omitted };
   }
   const hasOpenEnd = revisions?.from === ALWAYS.from || revisions?.to === ALWAYS.to;
-  if (isLimited && !(isPartial || hasOpenEnd || namespace)) {
+  if (isLimited && !(isPartial || hasOpenEnd)) {
     const from = await earliestTime(timelines, times);
     const selection = from ? { ...given, times: { ...ALWAYS, ...times, from } } : given;
     return { selection, isInferred: false };
