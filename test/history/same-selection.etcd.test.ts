@@ -87,7 +87,10 @@ test.each(['history', 'cluster'])(
       .flatMap(each => (each.length > 6 ? each.slice(0, 1) : each))
       .map((flag): [string[]] => [[flag]]);
     const agrees = async (selection: string[]): Promise<void> => {
-      const [history, undo] = await Promise.all([succeed('history', ...input, ...selection), run('undo', ...input, ...selection)]);
+      const [history, undo] = await Promise.all([
+        succeed('history', ...input, ...selection),
+        run('undo', ...input, ...selection),
+      ]);
       const writes = history
         .trim()
         .split('\n')

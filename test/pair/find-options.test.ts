@@ -30,8 +30,19 @@ function newHost() {
   const told: string[] = [];
   const packagedConfig = folder.path('packaged.yaml');
   const environment = servicesUnder(folder.dir);
-  const find = (flags: Search['flags'] = {}, effect: Search['effect'] = 'changes') =>
-    findOptions({ flags, environment, effect, packagedConfig, tell: text => told.push(text) });
+  const find = (
+    flags: Search['flags'] = {},
+    effect: Search['effect'] = 'changes',
+    isPairOptional = false,
+  ) =>
+    findOptions({
+      flags,
+      isPairOptional,
+      environment,
+      effect,
+      packagedConfig,
+      tell: text => told.push(text),
+    });
   /** The service does not share the command's environment. */
   const start = async (name: string, pair = 'a', flags: GivenFlags = {}) => {
     const clusters = { sourceEndpoints: [`${pair}1:2379`], destEndpoints: [`${pair}2:2379`] };
@@ -185,6 +196,21 @@ test("the working directory's data is used alone, but does not outrank a service
   expect(find({}, 'reads')).toMatchObject({ dataDir: other.dataDir });
   await other.stop();
   expect(find()).toMatchObject({ dataDir: 'etcd-syncer.data' });
+});
+
+test('the search ends at a link whose text leads back to itself', () => {
+  const { find } = newHost();
+  for (const name of ['inner', 'etcd-syncer.data']) mkdirSync(`deep/${name}`, { recursive: true });
+  symlinkSync('deep/inner', 'shortcut');
+  symlinkSync('shortcut/../etcd-syncer.data', 'etcd-syncer.data');
+  expect(find()).toEqual({ dataDir: 'etcd-syncer.data' });
+});
+
+test("the packages' example is no target for a command that needs no pair", () => {
+  const { find } = newHost();
+  writeFileSync('packaged.yaml', EXAMPLE.replace('/var/lib/etcd-syncer', 'unused'));
+  expect(find()).toHaveProperty('config');
+  expect(find({}, 'changes', true)).toEqual({});
 });
 
 test("the packages' unedited example is not a pair", async () => {

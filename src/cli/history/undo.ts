@@ -116,7 +116,11 @@ async function runUndo(flags: UndoFlags, line: CommandLine, input: HistoryInput)
   const actions = await undo.check();
   const revision = cluster.revision ?? undo.revision;
   const lag = describeLag({ cluster: { ...cluster, revision } }, timeline, plan.endRevision);
-  if (namespace && lag && !(selection.isDeletion || given.revisions || given.times || input.isPartial))
+  if (
+    namespace &&
+    lag &&
+    !(selection.isDeletion || given.revisions || given.times || input.isPartial)
+  )
     await requireNamespace(client, namespace, lag);
   const isHeld =
     apply && scope.isInferred && actions.some(({ action }) => DESTRUCTIVE.includes(action));

@@ -39,7 +39,8 @@ export function isRootOnly(file: string): boolean {
 /** systemd links a state directory into a folder that only root can enter, so the link may be all there is to read. */
 export function realPathOf(path: string): string {
   return (
-    unlessAbsent(() => realpathSync(path)) ??
+    // Node's own version never returns for some links, such as one through /proc/PID/root to itself.
+    unlessAbsent(() => realpathSync.native(path)) ??
     unlessAbsent(() => resolve(dirname(path), readlinkSync(path))) ??
     resolve(path)
   );
