@@ -198,7 +198,8 @@ async function clusterTimelines(
   const { clusterId } = cluster;
   using download = await Workspace.create({ parent: copiesDir, historyRoot: undefined });
   const file = await downloadCluster(cluster, download.dir, workspace);
-  const { newest, earlier } = await keepCopy(file, clusterId, copiesDir);
+  const { newest, earlier, skipped } = await keepCopy(file, clusterId, copiesDir);
+  for (const reason of skipped) note(`${reason}, so it is not used`);
   const copies: ClusterCopy[] = [];
   for (const copy of given && given.from < newest.from ? [...earlier, given] : earlier) {
     const { conflict, isConfirmed } = await compareSnapshots(copy.path, newest.path);
