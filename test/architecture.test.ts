@@ -190,10 +190,10 @@ test('every connection gets its addresses from the resolver', () => {
   const dialers = using(
     /import (?!type )(\w|\*|\{[^}]*\b(connect|createConnection|createSocket|request|get)\b)[^;']*from 'node:(net|tls|https?|http2|dgram)'/,
   );
-  // The lock is a Unix socket.
+  // Name servers have no names, and the lock is a Unix socket.
   expect(
     dialers.filter(file => !importsOf(file, textOf(file)).includes('base/net/lookup.ts')),
-  ).toEqual(['storage/log/lock.ts']);
+  ).toEqual(['base/net/dns-exchange.ts', 'storage/log/lock.ts']);
 });
 
 test('every etcd client comes from src/clusters', () => {

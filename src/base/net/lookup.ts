@@ -1,4 +1,4 @@
-import { isIP, type LookupFunction } from 'node:net';
+import { isIP, type LookupFunction, type Socket } from 'node:net';
 import { NameService } from './name-service.ts';
 import { Resolver } from './resolver.ts';
 
@@ -16,6 +16,20 @@ export const lookupRotated: LookupFunction = lookupIn(addresses => {
   const first = Math.floor(Math.random() * addresses.length);
   return [...addresses.slice(first), ...addresses.slice(0, first)];
 });
+
+/**
+ * Closes a connection if it was made to a provisional address of `host` that then proves wrong. Every
+ * connection that can outlast one request needs this.
+ */
+export function closeIfRetracted(socket: Socket, host: string): void {
+  if (isIP(host) !== 0) return;
+  const subscription = resolver.onRetraction(host, addresses => {
+    // A socket does not tell which address it is still dialing.
+    if (socket.remoteAddress === undefined || addresses.includes(socket.remoteAddress))
+      socket.destroy(new Error(`the DNS look-up of ${host} has withdrawn ${addresses.join(', ')}`));
+  });
+  socket.once('close', () => subscription[Symbol.dispose]());
+}
 
 function lookupIn(order: (addresses: readonly string[]) => readonly string[]): LookupFunction {
   return (host, { all }, callback) => {

@@ -1,17 +1,11 @@
 import { isIP } from 'node:net';
-import type { Answer, NameService } from './name-service.ts';
+import { HostName, NO_RESPONSE } from './host-name.ts';
+import type { NameService } from './name-service.ts';
 
-/** How long an answer is reused. A lost member is redialed ten times a second. */
-const REUSE_MS = 1_000;
-/** How long a look-up may take before the last good addresses are used instead. */
-const FALLBACK_MS = 250;
-/** The wait without such addresses. Below the usual 5 s deadline, so that the error names DNS. */
-const WAIT_MS = 4_000;
 /** Names also come from member lists, which are input. */
 const MAX_NAMES = 256;
 /** A name without addresses is forgotten once no connection has asked for it for this long. */
 const UNUSED_MS = 30_000;
-const NO_RESPONSE = 'no name server has responded';
 
 /** The last good addresses of each name. */
 export type KnownAddresses = Readonly<Record<string, readonly string[]>>;
@@ -24,20 +18,12 @@ export interface NameProblem {
   readonly addresses: readonly string[];
 }
 
-interface Lookup {
-  readonly startedMs: number;
-  readonly done: Promise<void>;
-  endedMs?: number;
-}
+/** Tells whether a host accepts connections at any of the addresses. Never rejects. */
+type Probe = (host: string, addresses: readonly string[], signal: AbortSignal) => Promise<boolean>;
 
-interface Name {
-  /** Empty if there has never been an answer, or the name no longer exists. */
-  addresses: readonly string[];
-  /** Undefined if the latest answer had addresses. */
-  failure?: Exclude<Answer, { kind: 'found' }> | undefined;
-  lookup?: Lookup;
-  /** False for a name that only an earlier process has used. */
-  isUsed: boolean;
+interface RetractionListener {
+  readonly host: string;
+  readonly notify: (addresses: readonly string[]) => void;
 }
 
 /**
@@ -48,8 +34,10 @@ interface Name {
 export class Resolver {
   readonly #service: Pick<NameService, 'find'>;
   /** Least recently used first. */
-  readonly #names = new Map<string, Name>();
+  readonly #names = new Map<string, HostName>();
   readonly #listeners = new Set<() => void>();
+  readonly #retractionListeners = new Set<RetractionListener>();
+  #probe: Probe = async () => false;
   #cancellation = new AbortController();
   #load: (() => Promise<KnownAddresses | undefined>) | undefined;
   #loaded: Promise<void> | undefined;
@@ -84,6 +72,21 @@ export class Resolver {
     return { [Symbol.dispose]: () => this.#listeners.delete(listener) };
   }
 
+  /** Calls `notify` with addresses that `resolve` has given for `host`, and that have proved wrong. */
+  onRetraction(host: string, notify: RetractionListener['notify']): Disposable {
+    const listener = { host, notify };
+    this.#retractionListeners.add(listener);
+    return { [Symbol.dispose]: () => this.#retractionListeners.delete(listener) };
+  }
+
+  /**
+   * For a failover, which cannot wait to learn whether a name server is slow or dead: from now on, a
+   * provisional answer is used as soon as it passes `probe`.
+   */
+  expedite(probe: Probe): void {
+    this.#probe = probe;
+  }
+
   /**
    * Returns at least one address, those of IPv4 first. Rejects with the code ENOTFOUND if the name
    * does not exist, and with EAI_AGAIN if that is unknown.
@@ -95,13 +98,7 @@ export class Resolver {
     if (isIP(bare) !== 0) return [bare];
     await this.#restore();
     const name = this.#use(bare);
-    const { startedMs, endedMs, done } = this.#lookUp(bare, name);
-    const hasFallback = name.addresses.length > 0;
-    // Once a look-up has failed, connections do not wait for each further one to fail too.
-    if (endedMs === undefined && !(hasFallback && name.failure !== undefined)) {
-      const waitMs = startedMs + (hasFallback ? FALLBACK_MS : WAIT_MS) - performance.now();
-      await waitAtMost(done, waitMs);
-    }
+    await name.update();
     if (name.addresses.length > 0) return name.addresses;
     const { kind, reason = NO_RESPONSE } = name.failure ?? {};
     const error = new Error(`the DNS look-up of ${bare} failed: ${reason}`);
@@ -117,8 +114,8 @@ export class Resolver {
     const wanted = hosts.map(withoutBrackets).filter(host => isIP(host) === 0);
     for (const host of wanted) this.#use(host);
     for (const [host, name] of this.#names) {
-      const isDialed = performance.now() - (name.lookup?.startedMs ?? 0) < UNUSED_MS;
-      if (name.addresses.length > 0 || wanted.includes(host)) this.#lookUp(host, name);
+      const isDialed = performance.now() - name.lookedUpMs < UNUSED_MS;
+      if (name.addresses.length > 0 || wanted.includes(host)) name.refresh();
       else if (!isDialed) this.#names.delete(host);
     }
   }
@@ -132,13 +129,13 @@ export class Resolver {
   #restore(): Promise<void> | undefined {
     this.#loaded ??= this.#load?.().then(known => {
       for (const [host, addresses] of Object.entries(known ?? {}).slice(-MAX_NAMES))
-        if (!this.#names.has(host)) this.#names.set(host, { addresses, isUsed: false });
+        if (!this.#names.has(host)) this.#names.set(host, this.#create(host, addresses));
     });
     return this.#loaded;
   }
 
-  #use(host: string): Name {
-    const name = this.#names.get(host) ?? { addresses: [], isUsed: true };
+  #use(host: string): HostName {
+    const name = this.#names.get(host) ?? this.#create(host, []);
     name.isUsed = true;
     this.#names.delete(host);
     this.#names.set(host, name);
@@ -147,45 +144,22 @@ export class Resolver {
     return name;
   }
 
-  /** Returns the name's look-up that is in flight or has just ended, or else starts one. */
-  #lookUp(host: string, name: Name): Lookup {
-    const nowMs = performance.now();
-    if (name.lookup !== undefined && nowMs - (name.lookup.endedMs ?? nowMs) < REUSE_MS)
-      return name.lookup;
-    const finding = this.#service.find(host, this.#cancellation.signal);
-    const overdue = setTimeout(() => {
-      if (name.failure?.kind !== 'failed')
-        this.#record(name, { kind: 'failed', reason: NO_RESPONSE });
-    }, WAIT_MS).unref();
-    const lookup: Lookup = {
-      startedMs: nowMs,
-      done: finding.then(answer => {
-        clearTimeout(overdue);
-        lookup.endedMs = performance.now();
-        this.#record(name, answer);
-      }),
-    };
-    name.lookup = lookup;
-    return lookup;
+  #create(host: string, stored: readonly string[]): HostName {
+    return new HostName(
+      {
+        lookUp: onProvisional => this.#service.find(host, this.#cancellation.signal, onProvisional),
+        probe: (addresses, signal) => this.#probe(host, addresses, signal),
+        onChange: () => {
+          for (const listener of this.#listeners) listener();
+        },
+        onRetraction: addresses => {
+          for (const listener of [...this.#retractionListeners])
+            if (listener.host === host) listener.notify(addresses);
+        },
+      },
+      stored,
+    );
   }
-
-  #record(name: Name, answer: Answer): void {
-    name.failure = answer.kind === 'found' ? undefined : answer;
-    if (answer.kind === 'found')
-      name.addresses = [...new Set(answer.addresses)].sort((a, b) => isIP(a) - isIP(b));
-    // The old addresses of a deleted name may belong to another host by now.
-    if (answer.kind === 'absent') name.addresses = [];
-    for (const listener of this.#listeners) listener();
-  }
-}
-
-async function waitAtMost(work: Promise<void>, timeoutMs: number): Promise<void> {
-  let timer: NodeJS.Timeout | undefined;
-  const timeout = new Promise(resolve => {
-    timer = setTimeout(resolve, Math.max(0, timeoutMs));
-  });
-  await Promise.race([work, timeout]);
-  clearTimeout(timer);
 }
 
 function withoutBrackets(host: string): string {

@@ -1,9 +1,10 @@
 import { isIP } from 'node:net';
 
-/* Parses /etc/hosts and /etc/resolv.conf as the C library does. */
+/* Parses /etc/hosts and /etc/resolv.conf as Go does (net/hosts.go, net/dnsconfig_unix.go). */
 
-/** MAXNS in resolv.h. */
-const MAX_SERVERS = 3;
+/** The limits of resolv.conf(5). */
+const MAX = { servers: 3, ndots: 15, timeout: 30, attempts: 5 } as const;
+const MAX_NAME_LENGTH = 253;
 
 export interface ResolvConf {
   /** In order of preference. */
@@ -11,55 +12,75 @@ export interface ResolvConf {
   readonly search: readonly string[];
   /** A name with fewer dots is tried with the search domains first. */
   readonly ndots: number;
+  /** How long a server has for one query. */
+  readonly timeoutMs: number;
+  /** How often the list of servers is tried for each name. */
+  readonly attempts: number;
+  readonly usesTcp: boolean;
 }
 
-/** @param hostname this host's name, whose domain is searched unless others are configured */
+/**
+ * The C library's two variables override the file.
+ *
+ * @param hostname this host's name, whose domain is searched unless others are configured
+ */
 export function parseResolvConf(
   text: string,
   { LOCALDOMAIN, RES_OPTIONS = '' }: NodeJS.ProcessEnv,
   hostname: string,
 ): ResolvConf {
   const servers: string[] = [];
-  let search = /\.(.+)/.exec(hostname)?.slice(1) ?? [];
-  let ndots = 1;
+  const options: string[] = [];
+  let search: readonly string[] = [];
   const overrides = `options ${RES_OPTIONS}\n${LOCALDOMAIN === undefined ? '' : `search ${LOCALDOMAIN}`}`;
   for (const [keyword, ...values] of fieldsOf(`${text}\n${overrides}`)) {
-    if (keyword === 'nameserver') servers.push(...values.slice(0, 1));
-    if (keyword === 'search' || keyword === 'domain') search = values;
-    if (keyword === 'options')
-      for (const option of values) ndots = Number(/^ndots:(\d+)$/.exec(option)?.[1] ?? ndots);
+    const [first = ''] = values;
+    if (keyword === 'nameserver' && isIP(first) !== 0) servers.push(first);
+    if (keyword === 'domain' && first !== '') search = [first];
+    if (keyword === 'search') search = values.filter(domain => domain !== '.');
+    if (keyword === 'options') options.push(...values);
   }
+  if (search.length === 0) search = /\.(.+)/.exec(hostname)?.slice(1) ?? [];
+  const numeric = (name: keyof typeof MAX, min: number, byDefault: number): number => {
+    const value = options.findLast(option => option.startsWith(`${name}:`))?.split(':')[1];
+    if (value === undefined) return byDefault;
+    return Math.min(Math.max(Number.parseInt(value, 10) || 0, min), MAX[name]);
+  };
   return {
-    servers: servers.slice(0, MAX_SERVERS),
-    search: search.map(withoutRoot).filter(domain => domain !== ''),
-    ndots,
+    servers: servers.slice(0, MAX.servers),
+    search: search.map(withoutRoot),
+    ndots: numeric('ndots', 0, 1),
+    timeoutMs: numeric('timeout', 1, 5) * 1_000,
+    attempts: numeric('attempts', 1, 2),
+    usesTcp: options.some(option => ['use-vc', 'usevc', 'tcp'].includes(option)),
   };
 }
 
 /** Returns the names to ask a name server for, in order. */
 export function searchList(name: string, { search, ndots }: ResolvConf): readonly string[] {
-  if (name.endsWith('.')) return [withoutRoot(name)];
+  if (name.endsWith('.')) return [withoutRoot(name)].filter(isValidName);
   const qualified = search.map(domain => `${name}.${domain}`);
   const dots = name.split('.').length - 1;
-  return dots >= ndots ? [name, ...qualified] : [...qualified, name];
+  return (dots >= ndots ? [name, ...qualified] : [...qualified, name]).filter(isValidName);
 }
 
 /** Returns the addresses that a hosts file gives to a name. */
 export function addressesInHosts(text: string, name: string): readonly string[] {
-  const wanted = withoutRoot(name).toLowerCase();
-  return fieldsOf(text.toLowerCase())
-    .filter(([, ...names]) => names.some(each => withoutRoot(each) === wanted))
+  // A trailing dot makes a difference only after a single label.
+  const keyOf = (each: string): string => each.toLowerCase().replace(/(\..+)\.$/, '$1');
+  const wanted = keyOf(name);
+  return fieldsOf(text.replace(/#.*/g, ''))
+    .filter(([, ...names]) => names.some(each => keyOf(each) === wanted))
     .map(([address = '']) => address)
     .filter(address => isIP(address) !== 0);
 }
 
+function isValidName(name: string): boolean {
+  return name.length <= MAX_NAME_LENGTH && /^([\w-]{1,63}\.)+$/.test(`${name}.`);
+}
+
 function fieldsOf(text: string): readonly string[][] {
-  return text.split('\n').map(line =>
-    line
-      .replace(/[#;].*/, '')
-      .trim()
-      .split(/\s+/),
-  );
+  return text.split('\n').map(line => line.trim().split(/\s+/));
 }
 
 function withoutRoot(name: string): string {

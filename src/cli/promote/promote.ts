@@ -2,10 +2,8 @@ import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { resolver } from '../../base/net/lookup.ts';
 import { startTask } from '../../base/tasks.ts';
 import { type Context, contextOf } from '../../config/context.ts';
-import { configuredHosts } from '../../config/hosts.ts';
 import { configuredSide } from '../../config/load.ts';
 import { FENCE_TIMEOUT_SECONDS } from '../../config/options/promotion.ts';
 import type { Config } from '../../config/options.ts';
@@ -40,6 +38,7 @@ import { isMirror, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
+import { lookUpEarly } from './look-up-early.ts';
 import { findLayers, type Layer, optionsInEffect, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { awaitReceiving, rehearse } from './rehearsal.ts';
@@ -234,8 +233,7 @@ async function promote(
   const loaded = settingsOf(flags);
   const config = withReadableLog(loaded.config, flags);
   const given = givenOptions(flags);
-  // If a name server is lost, the waits for it overlap instead of delaying one step after another.
-  await resolver.refresh(configuredHosts(config));
+  await lookUpEarly(config);
   const logger = stderrLogger(config);
   const context = contextOf(config, logger);
   const signal = interruptSignal('the command was interrupted');

@@ -1,133 +1,189 @@
-import { createSocket } from 'node:dgram';
-import { once } from 'node:events';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
-import { type Answer, NameService } from '../../../src/base/net/name-service.ts';
-import { parseResolvConf, searchList } from '../../../src/base/net/system-files.ts';
-import { until } from '../../kit/until.ts';
+import { beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { NameService, type System } from '../../../src/base/net/name-service.ts';
+import { Resolver } from '../../../src/base/net/resolver.ts';
+import { orAborted } from '../../../src/base/util/or-aborted.ts';
+import { untilAborted } from '../../../src/base/util/pause.ts';
+import { advanceUntil, useFakeClock } from '../../kit/clock.ts';
+import {
+  CONFIGURATIONS,
+  type Configuration,
+  HOSTNAME,
+  resolvConfOf,
+  serverAddress,
+} from './kit/configurations.ts';
+import { NameServer } from './kit/name-server.ts';
+import { outcomeOf } from './kit/outcome.ts';
 
-const { getaddrinfo } = vi.hoisted(() => ({ getaddrinfo: vi.fn() }));
-// The real one would ask this machine's name servers.
-vi.mock('node:dns/promises', async original => ({ ...(await original()), lookup: getaddrinfo }));
-beforeEach(() => {
-  getaddrinfo.mockReset().mockRejectedValue(Object.assign(new Error(), { code: 'ENOTFOUND' }));
-});
+beforeEach(useFakeClock);
 
-const [SERVFAIL, NXDOMAIN] = [2, 3];
-const HEADER_BYTES = 12;
-/** An IPv4 address or a response code for each name. Other names do not exist. */
-type Zone = Readonly<Record<string, string | number>>;
+const [PRIVATE, PUBLIC, MOVED] = ['10.0.0.1', '192.0.2.1', '10.0.0.2'];
+const SILENT = { '*': 'silent' };
 
-/** Starts a name server. Without a zone it never responds. */
-async function nameServer(zone?: Zone, { dropsAaaa = false } = {}) {
-  const asked: string[] = [];
-  const socket = createSocket('udp4', (query, { port, address }) => {
-    const labels: string[] = [];
-    let at = HEADER_BYTES;
-    for (let length = query.readUInt8(at); length > 0; length = query.readUInt8(at)) {
-      labels.push(query.toString('latin1', at + 1, at + 1 + length));
-      at += 1 + length;
-    }
-    const isA = query.readUInt16BE(at + 1) === 1;
-    if (isA) asked.push(labels.join('.'));
-    if (zone === undefined || (dropsAaaa && !isA)) return;
-    const value = zone[labels.join('.')] ?? NXDOMAIN;
-    const octets = typeof value === 'string' && isA ? value.split('.').map(Number) : undefined;
-    const code = typeof value === 'number' ? value : 0;
-    const header = Buffer.from([0x85, 0x80 | code, 0, 1, 0, octets ? 1 : 0, 0, 0, 0, 0]);
-    const record = Buffer.from(octets ? [0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 5, 0, 4, ...octets] : []);
-    const question = query.subarray(HEADER_BYTES, at + 5);
-    socket.send(Buffer.concat([query.subarray(0, 2), header, question, record]), port, address);
+function fail(code: string): never {
+  throw Object.assign(new Error(code), { code });
+}
+
+/** A resolver whose files and name servers are in memory. */
+function setUp(
+  zones: Configuration['zones'],
+  { conf = '', hosts = '' } = {},
+  system: Partial<System> = {},
+) {
+  const servers = zones.map(zone => (zone === 'closed' ? undefined : new NameServer(zone)));
+  const getaddrinfo = vi.fn<System['getaddrinfo']>(async () => fail('ENOTFOUND'));
+  const service = new NameService({
+    environment: {},
+    hostname: () => HOSTNAME,
+    readFile: async path => (path === '/etc/hosts' ? hosts : resolvConfOf({ conf, zones })),
+    async exchange({ address, protocol }, query, signal) {
+      const server = servers.find((_, i) => serverAddress(i) === address) ?? fail('ECONNREFUSED');
+      const response = await orAborted(server.respond(query, protocol), signal);
+      return response ?? (await untilAborted(signal).then(() => fail('ABORT_ERR')));
+    },
+    getaddrinfo,
+    ...system,
   });
-  await once(socket.bind(0, '127.0.0.1'), 'listening');
-  onTestFinished(() => void socket.close());
-  return { line: `nameserver 127.0.0.1:${socket.address().port}`, asked };
+  const resolver = new Resolver(service);
+  onTestFinished(() => resolver.cancel());
+  const retracted: string[] = [];
+  resolver.onRetraction('b', addresses => retracted.push(...addresses));
+  const resolveWithin = async (limitMs: number, host = 'b'): Promise<string | undefined> => {
+    let outcome: string | undefined;
+    void outcomeOf(resolver, host).then(value => (outcome = value));
+    await advanceUntil(() => outcome !== undefined, `the look-up of ${host}`, limitMs);
+    return outcome;
+  };
+  return { resolver, servers, getaddrinfo, retracted, resolveWithin };
 }
 
-async function serviceWith(resolvConf: readonly string[], hosts = '') {
-  const folder = await mkdtemp(join(tmpdir(), 'names-'));
-  onTestFinished(() => rm(folder, { recursive: true }));
-  const files = { hosts: join(folder, 'hosts'), resolvConf: join(folder, 'resolv.conf') };
-  await writeFile(files.hosts, hosts);
-  await writeFile(files.resolvConf, ['search .', ...resolvConf].join('\n'));
-  const service = new NameService(files);
-  return (name: string, signal = new AbortController().signal): Promise<Answer> =>
-    service.find(name, signal);
-}
-
-const found = (...addresses: string[]): Answer => ({ kind: 'found', addresses });
-
-test('asks the next server without waiting for a dead one, and never calls getaddrinfo', async () => {
-  const [dead, alive] = [await nameServer(), await nameServer({ 'b1.test': '10.1.0.1' })];
-  const find = await serviceWith([dead.line, alive.line]);
-  expect(await find('b1.test')).toEqual(found('10.1.0.1'));
-  expect(dead.asked).toContain('b1.test');
-  expect(getaddrinfo).not.toHaveBeenCalled();
+test.each(Object.entries(CONFIGURATIONS))("gives Go's answer for %s", async (_, configuration) => {
+  const { resolver, resolveWithin } = setUp(configuration.zones, configuration);
+  const { host, expected } = configuration;
+  expect(await resolveWithin(3_000, host)).toBe(expected);
+  const first = resolver.known;
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(resolver.known).toEqual(first);
 });
 
-test('prefers the hosts file', async () => {
-  const server = await nameServer({ b1: '10.9.9.9' });
-  const hosts = '# 10.8.8.8 b1\n10.1.0.1\tb1.test B1 # standby\nfd00::1 b1\n10.1.0.2 b10';
-  expect(await (await serviceWith([server.line], hosts))('b1')).toEqual(
-    found('10.1.0.1', 'fd00::1'),
+test('asks nothing more than Go if the first server is prompt', async () => {
+  const { servers, resolveWithin } = setUp(
+    [{ 'b.y': `${PRIVATE} 80ms`, '*': 'NXDOMAIN 80ms' }, {}],
+    { conf: 'search x y z' },
   );
-  expect(server.asked).toEqual([]);
-});
-
-test('tries the search domains in order, as in a pod, and skips one that fails', async () => {
-  const server = await nameServer({
-    'etcd.db.app.svc.cluster.local': SERVFAIL,
-    'etcd.db.svc.cluster.local': '10.1.0.1',
-    'etcd.db': '10.9.9.9',
-  });
-  const search = 'search app.svc.cluster.local svc.cluster.local cluster.local';
-  const find = await serviceWith([server.line, search, 'options ndots:5']);
-  expect(await find('etcd.db')).toEqual(found('10.1.0.1'));
+  expect(await resolveWithin(200)).toBe(PRIVATE);
+  expect(servers.map(server => server?.asked.size)).toEqual([4, 0]);
 });
 
 test('does not wait for AAAA records that a network drops', async () => {
-  const server = await nameServer({ b1: '10.1.0.1' }, { dropsAaaa: true });
-  expect(await (await serviceWith([server.line]))('b1')).toEqual(found('10.1.0.1'));
+  expect(await setUp([{ '*': `${PRIVATE} drops-aaaa` }]).resolveWithin(70)).toBe(PRIVATE);
+});
+
+test("lets the C library's variables override the file", async () => {
+  const environment = { LOCALDOMAIN: 'y', RES_OPTIONS: 'ndots:2' };
+  const { resolveWithin } = setUp(
+    [{ 'b.z.y': PRIVATE, '*': PUBLIC }],
+    { conf: 'search x' },
+    { environment },
+  );
+  expect(await resolveWithin(20, 'b.z')).toBe(PRIVATE);
 });
 
 test("asks the system's other sources for a name that the first server does not know", async () => {
-  const find = await serviceWith([(await nameServer({})).line]);
-  expect(await find('b1.local')).toMatchObject({ kind: 'absent' });
-  getaddrinfo.mockResolvedValue([{ address: '10.1.0.1', family: 4 }]);
-  expect(await find('b1.local')).toEqual(found('10.1.0.1'));
+  const { getaddrinfo, resolveWithin } = setUp([{}]);
+  getaddrinfo.mockResolvedValue([{ address: PRIVATE }]);
+  expect(await resolveWithin(20, 'b.local')).toBe(PRIVATE);
 });
 
-test('does not believe a later server that a name is absent', async () => {
-  const servers = [await nameServer({ b1: SERVFAIL }), await nameServer({})];
-  expect(await (await serviceWith(servers.map(({ line }) => line)))('b1')).toEqual({
-    kind: 'failed',
-    reason: expect.stringMatching(/responded with SERVFAIL; .* does not know the name$/),
-  });
+test('can be cancelled, and says what each server did', async () => {
+  const { resolver, getaddrinfo } = setUp([SILENT, { '*': 'SERVFAIL' }, {}]);
+  const resolving = resolver.resolve('b');
+  await vi.advanceTimersByTimeAsync(200);
+  resolver.cancel();
+  await expect(resolving).rejects.toThrow(
+    /\.1 does not respond; .*\.2 responded with SERVFAIL; .*\.3 does not know the name$/,
+  );
   expect(getaddrinfo).not.toHaveBeenCalled();
 });
 
-test('can be cancelled, and names the silent server', async () => {
-  const dead = await nameServer();
-  const cancellation = new AbortController();
-  const answer = (await serviceWith([dead.line]))('b1', cancellation.signal);
-  await until(() => dead.asked.length > 0, 'the query');
-  cancellation.abort();
-  expect(await answer).toEqual({
-    kind: 'failed',
-    reason: expect.stringMatching(/^name server 127.0.0.1:\d+ does not respond$/),
+describe.each([
+  ['server', (address: string) => [SILENT, { '*': address }]],
+  ['domain', (address: string) => [{ '*.site': 'silent', '*': address }]],
+])('a dead %s', (_, zonesWith) => {
+  test('does not delay a name with known addresses', async () => {
+    const { resolver, resolveWithin } = setUp(zonesWith(PRIVATE));
+    resolver.restoreFrom(async () => ({ b: [PRIVATE] }));
+    expect(await resolveWithin(120)).toBe(PRIVATE);
+    await vi.advanceTimersByTimeAsync(20_000);
+    expect(await resolveWithin(20)).toBe(PRIVATE);
+    expect(resolver.problems).toEqual([]);
+  });
+
+  test.each([{}, { b: [MOVED] }])('does not delay a failover that knows %j', async stored => {
+    const { resolver, resolveWithin } = setUp(zonesWith(PRIVATE));
+    resolver.restoreFrom(async () => stored);
+    resolver.expedite(async (_, addresses) => addresses.includes(PRIVATE));
+    expect(await resolveWithin(270)).toBe(PRIVATE);
+  });
+
+  test('delays other work only once', async () => {
+    const { resolveWithin } = setUp(zonesWith(PRIVATE));
+    expect(await resolveWithin(2_520)).toBe(PRIVATE);
+    expect(await resolveWithin(270, 'c')).toBe(PRIVATE);
+  });
+
+  test('does not hide that a name moves', async () => {
+    const { resolver, servers, retracted, resolveWithin } = setUp(zonesWith(PRIVATE));
+    await resolveWithin(2_520);
+    Object.assign(servers.at(-1)?.zone ?? {}, { '*': MOVED });
+    await vi.advanceTimersByTimeAsync(1_000);
+    await resolver.refresh([]);
+    for (let i = 0; i < 40; i += 1) {
+      await vi.advanceTimersByTimeAsync(300);
+      expect(resolver.known).toEqual({ b: [MOVED] });
+    }
+    expect(retracted).toEqual([]);
   });
 });
 
-test.each([
-  ['b1', 'search x y.', {}, 'b1.x b1.y b1'],
-  ['b1.z', 'search x', {}, 'b1.z b1.z.x'],
-  ['b1.z.', 'search x\noptions ndots:5', {}, 'b1.z'],
-  ['b1', 'search x\ndomain y ; old', {}, 'b1.y b1'],
-  ['b1', '', {}, 'b1.site.test b1'],
-  ['b1.z', 'search x', { LOCALDOMAIN: 'y', RES_OPTIONS: 'timeout:1 ndots:2' }, 'b1.z.y b1.z'],
-])('searches for %s with %j and %j as: %s', (name, text, environment, expected) => {
-  const conf = parseResolvConf(text, environment, 'host.site.test');
-  expect(searchList(name, conf).join(' ')).toBe(expected);
+describe('a slow server before one with a wildcard', () => {
+  const zonesWith = (response: string) => [{ '*': response }, { '*': PUBLIC }];
+
+  test('decides in a failover too', async () => {
+    const { resolver, resolveWithin } = setUp(zonesWith(`${PRIVATE} 2000ms`));
+    resolver.expedite(async (_, addresses) => addresses.includes(PRIVATE));
+    expect(await resolveWithin(2_020)).toBe(PRIVATE);
+  });
+
+  test('does not cost a failover the stored addresses that work', async () => {
+    const { resolver, resolveWithin } = setUp(zonesWith(`${PRIVATE} 2000ms`));
+    resolver.restoreFrom(async () => ({ b: [PRIVATE] }));
+    resolver.expedite(async () => true);
+    expect(await resolveWithin(270)).toBe(PRIVATE);
+  });
+
+  test('is not presumed dead because of a query that was cancelled', async () => {
+    const slow = {
+      'b.x': `${PRIVATE} 500ms`,
+      'c.y': `${PRIVATE} 500ms`,
+      'c.x': 'NXDOMAIN',
+      '*': 'NXDOMAIN 500ms',
+    };
+    const { resolveWithin } = setUp([slow, { '*.y': PUBLIC }], { conf: 'search x y' });
+    expect(await resolveWithin(600)).toBe(PRIVATE);
+    await vi.advanceTimersByTimeAsync(5_000);
+    expect(await resolveWithin(600, 'c')).toBe(PRIVATE);
+  });
+
+  test.each([
+    [PRIVATE, PRIVATE],
+    ['NXDOMAIN', 'absent'],
+  ])('retracts the wildcard for good with a very late %s', async (response, expected) => {
+    const { retracted, resolveWithin } = setUp(zonesWith(`${response} 3000ms`));
+    expect(await resolveWithin(2_520)).toBe(PUBLIC);
+    for (let i = 0; i < 30; i += 1) {
+      await vi.advanceTimersByTimeAsync(i === 0 ? 4_000 : 300);
+      expect(await resolveWithin(4_020)).toBe(expected);
+    }
+    expect(retracted).toEqual([PUBLIC]);
+  });
 });

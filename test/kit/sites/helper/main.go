@@ -22,6 +22,9 @@ func main() {
 		startForwarding(args[0])
 	case "names":
 		startNameServer()
+	case "resolve": // prints the outcome instead, and ends
+		fmt.Println(resolve(args[0]))
+		return
 	default:
 		log.Fatalf("unknown job %q", job)
 	}
