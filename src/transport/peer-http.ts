@@ -8,7 +8,7 @@ import { Agent as HttpsAgent, request as httpsRequest } from 'node:https';
 import { pipeline } from 'node:stream/promises';
 import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../base/errors/errors.ts';
-import { lookup } from '../base/net/lookup.ts';
+import { closeIfRetracted, lookup } from '../base/net/lookup.ts';
 import type { TlsSource } from '../base/tls/tls.ts';
 import { clientOptions } from '../base/tls/tls-context.ts';
 import { MemberPaths } from './member-paths.ts';
@@ -208,7 +208,19 @@ export class PeerHttp {
     method: string,
     url: string,
     headers: Record<string, string>,
-    { pooled, signal }: { readonly pooled: boolean; readonly signal?: AbortSignal },
+    use: ConnectionUse,
+  ): ClientRequest {
+    const request = this.#createRequest(method, url, headers, use);
+    return request.once('socket', socket => {
+      if (!request.reusedSocket) closeIfRetracted(socket, request.host);
+    });
+  }
+
+  #createRequest(
+    method: string,
+    url: string,
+    headers: Record<string, string>,
+    { pooled, signal }: ConnectionUse,
   ): ClientRequest {
     const options = { method, headers, lookup, ...(signal === undefined ? {} : { signal }) };
     // Unlike `setTimeout`, this option also covers connecting.
@@ -221,6 +233,11 @@ export class PeerHttp {
     }
     return httpRequest(url, pooled ? { ...options, agent: this.#http } : dedicated);
   }
+}
+
+interface ConnectionUse {
+  readonly pooled: boolean;
+  readonly signal?: AbortSignal;
 }
 
 /** A custom timeout for a request, and a signal that cancels it earlier. */

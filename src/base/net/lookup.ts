@@ -26,9 +26,15 @@ export function closeIfRetracted(socket: Socket, host: string): void {
   const subscription = resolver.onRetraction(host, addresses => {
     // A socket does not tell which address it is still dialing.
     if (socket.remoteAddress === undefined || addresses.includes(socket.remoteAddress))
-      socket.destroy(new Error(`the DNS look-up of ${host} has withdrawn ${addresses.join(', ')}`));
+      socket.destroy(retractionError(host, addresses));
   });
   socket.once('close', () => subscription[Symbol.dispose]());
+}
+
+export function retractionError(host: string, addresses: readonly string[]): Error {
+  return new Error(
+    `a late answer to the DNS look-up of ${host} has overruled ${addresses.join(', ')}`,
+  );
 }
 
 function lookupIn(order: (addresses: readonly string[]) => readonly string[]): LookupFunction {

@@ -5,6 +5,8 @@ import { configuredHosts, portsOf } from '../../config/hosts.ts';
 import type { Config } from '../../config/options.ts';
 
 const CONNECT_MS = 300;
+/** The web server behind a wildcard record accepts these too, so they prove nothing. */
+const WEB_PORTS = [80, 443];
 
 /**
  * Keeps a lost name server from delaying a promotion. The waits for it overlap, and each ends once
@@ -13,7 +15,8 @@ const CONNECT_MS = 300;
  */
 export async function lookUpEarly(config: Config): Promise<void> {
   resolver.expedite((host, addresses, signal) => {
-    const attempts = portsOf(config, host).flatMap(port =>
+    const ports = portsOf(config, host).filter(port => !WEB_PORTS.includes(port));
+    const attempts = ports.flatMap(port =>
       addresses.map(address => tryConnecting(address, port, withTimeout(signal, CONNECT_MS))),
     );
     return Promise.any(attempts).then(

@@ -2,7 +2,7 @@ import { connect, isIP, type OnReadOpts, type Socket } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { lookupRotated } from '../../base/net/lookup.ts';
+import { closeIfRetracted, lookupRotated } from '../../base/net/lookup.ts';
 import type { TlsClientOptions } from '../../base/tls/tls-context.ts';
 
 /** Leaves time for the kernel to repeat a lost SYN once. */
@@ -38,6 +38,7 @@ function keyOf({ cluster, host, port }: Target): string {
 /** The socket emits an error if it does not connect in time. */
 export function dial({ host, port }: Address, onread?: OnReadOpts): Socket {
   const socket = connect({ host, port, lookup: lookupRotated, onread, ...SOCKET_OPTIONS });
+  closeIfRetracted(socket, host);
   const timer = setTimeout(
     () => socket.destroy(new Error(`no connection within ${CONNECT_TIMEOUT_MS} ms`)),
     CONNECT_TIMEOUT_MS,

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createSecureServer } from 'node:http2';
-import type { AddressInfo } from 'node:net';
+import { type AddressInfo, createServer, type Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { openStream } from '../../../src/base/http/client.ts';
@@ -9,6 +9,7 @@ import { resolver } from '../../../src/base/net/lookup.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { frame } from '../../../src/etcd/client/grpc-frames.ts';
+import { dial } from '../../../src/gateway/forwarding/targets.ts';
 import { Connection } from '../../../src/sources/zookeeper/connection.ts';
 import { PeerHttp } from '../../../src/transport/peer-http.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
@@ -96,4 +97,58 @@ test('a grpc-js channel recovers from a failed look-up, and follows a name that 
   await until(async () => (await outcome()).includes('127.0.0.2'), 'a refused connection');
   resolve.mockResolvedValue(['127.0.0.1']);
   await until(async () => (await outcome()) === 'served', 'a response from the new address');
+});
+
+describe('once a provisional address is retracted', () => {
+  const WRONG = '127.0.0.2';
+
+  /** The name leads to a server that never responds, until `retract` is called. */
+  async function setUpWrongServer() {
+    const { url, tls, resolve } = await setUp();
+    resolve.mockResolvedValue([WRONG]);
+    const onRetraction = vi.spyOn(resolver, 'onRetraction');
+    const sockets: Socket[] = [];
+    const server = createServer(socket =>
+      sockets.push(socket.on('error', () => undefined).resume()),
+    );
+    await once(server.listen(Number(url.port), WRONG), 'listening');
+    onTestFinished(() => {
+      onRetraction.mockRestore();
+      server.close();
+      for (const socket of sockets) socket.destroy();
+    });
+    const retract = async (address = WRONG): Promise<void> => {
+      await until(() => sockets.length > 0, 'the connection');
+      resolve.mockResolvedValue(['127.0.0.1']);
+      const listeners = onRetraction.mock.calls.filter(([host]) => host === NAME);
+      expect(listeners).not.toEqual([]);
+      for (const [, notify] of listeners) notify([address]);
+    };
+    return { url, tls, retract };
+  }
+
+  test('a call of the grpc-js client moves to the right server', async () => {
+    const { url, tls, retract } = await setUpWrongServer();
+    await Promise.all([expect(range(url, tls, false)).resolves.toBeUndefined(), retract()]);
+  });
+
+  test.each(['node:http2', 'peer', 'ZooKeeper'])(
+    'the %s client gives the connection up',
+    async kind => {
+      const { url, tls, retract } = await setUpWrongServer();
+      await Promise.all([
+        expect(CLIENTS[kind]?.(url, tls)).rejects.toThrow('overruled'),
+        retract(),
+      ]);
+    },
+  );
+
+  test('the gateway closes the connections to that address only', async () => {
+    const { url, retract } = await setUpWrongServer();
+    const socket = dial({ host: NAME, port: Number(url.port) });
+    await once(socket, 'connect');
+    await retract('127.0.0.3');
+    expect(socket.destroyed).toBe(false);
+    await Promise.all([expect(once(socket, 'close')).rejects.toThrow('overruled'), retract()]);
+  });
 });

@@ -17,6 +17,7 @@ export const openAdminSocket = nothing;
 
 /** Every host is its own address. */
 export const resolver = { problems: [], resolve: async (host: string) => [host] };
+export const closeIfRetracted = nothing;
 export const grpcTarget = (hostAndPort: string): string => hostAndPort;
 export const watchNames = nothing;
 
