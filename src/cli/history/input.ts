@@ -199,7 +199,7 @@ async function clusterTimelines(
   using download = await Workspace.create({ parent: copiesDir, historyRoot: undefined });
   const file = await downloadCluster(cluster, download.dir, workspace);
   const { newest, earlier, skipped } = await keepCopy(file, clusterId, copiesDir);
-  for (const reason of skipped) note(`${reason}, so it is not used`);
+  for (const reason of skipped) printNote(`${reason}, so it is not used`);
   const copies: ClusterCopy[] = [];
   for (const copy of given && given.from < newest.from ? [...earlier, given] : earlier) {
     const { conflict, isConfirmed } = await compareSnapshots(copy.path, newest.path);
