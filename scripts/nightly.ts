@@ -19,6 +19,7 @@ const SUITES: Readonly<Record<string, string>> = {
   simulation: `npx tsx test/replica/simulation/main.ts --seed ${seed} --runs ${SEEDS_PER_DAY}`,
   lifecycle: `npm run drills -- --only lifecycle --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
   'lifecycle-sites': `npm run drills -- --only lifecycle --life network=sites --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,
+  'power-loss': `npm run drills -- --only power-loss --releases 3.5,3.6,3.7 --seed ${seed} --timeout 300`,
 };
 
 /** The exit code of the drills if none has failed, but some lack a tool. */

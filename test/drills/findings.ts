@@ -6,6 +6,8 @@ export interface DrillOptions {
   readonly destination: EtcdBinaries;
   /** Number of SIGKILLs. */
   readonly kills: number;
+  /** Number of cuts in each part of the power-loss drill. */
+  readonly cuts: number;
   /** Number of SIGSTOPs (`freezes`) and SIGTERMs (`shutdowns`) of the active instance. */
   readonly freezes: number;
   readonly shutdowns: number;
@@ -37,7 +39,7 @@ export interface DrillOptions {
   /** Number of damaged files of each kind. */
   readonly flips: number;
   readonly seed: number;
-  /** The releases that the replica mode and lifecycle drills use in turn, each on both sides. */
+  /** The releases that the replica, lifecycle and power-loss drills use in turn, each on both sides. */
   readonly releases: readonly EtcdBinaries[];
   /** Number of requests in each run of replica-kills. */
   readonly requests: number;
@@ -49,7 +51,7 @@ export interface DrillOptions {
   readonly life: string;
   /** A regular expression for the names of the parts to run; '' = all. */
   readonly parts: string;
-  /** Seconds after which the lifecycle drill takes a pair to be stuck. */
+  /** Seconds after which the lifecycle and power-loss drills take a pair to be stuck. */
   readonly timeout: number;
 }
 

@@ -19,6 +19,7 @@ import { packages, packagesArm64 } from './packages/drill.ts';
 import { passwords } from './passwords.ts';
 import { patroni } from './patroni.ts';
 import { pods } from './pods/drill.ts';
+import { powerLoss } from './power-loss/drill.ts';
 import { promote } from './promote.ts';
 import { replicaKills, replicaPromotions } from './replica.ts';
 import { replicaTakeover } from './replica-takeover.ts';
@@ -54,6 +55,7 @@ const DRILLS: readonly Drill[] = [
   replicaPromotions,
   replicaTakeover,
   lifecycle,
+  powerLoss,
   robustness,
   controlPlane,
   switchover,
@@ -71,6 +73,7 @@ const OPTIONS = {
   source: { type: 'string', default: '3.5.30' },
   destination: { type: 'string', default: '3.5.30' },
   kills: { type: 'string', default: '50' },
+  cuts: { type: 'string', default: '20' },
   freezes: { type: 'string', default: '20' },
   shutdowns: { type: 'string', default: '10' },
   changes: { type: 'string', default: '10' },
@@ -105,8 +108,9 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --only <drills>        comma-separated drills to run (default: all)
   --source <version>     etcd version of the source (3.5.30)
   --destination <version>
-  --releases <versions>  etcd versions that lifecycle and replica-* use in turn (--source)
+  --releases <versions>  etcd versions that lifecycle, power-loss and replica-* use in turn (--source)
   --kills <n>            SIGKILLs of etcd-syncer, the active instance or the source (50)
+  --cuts <n>             cuts in each part of power-loss (20)
   --freezes <n>          SIGSTOPs of the active instance (20)
   --shutdowns <n>        SIGTERMs of the active instance (10)
   --changes <n>          leader changes at the source (10)
@@ -128,8 +132,8 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --episodes <n>         episodes for each lifecycle seed (8)
   --life <text>          lifecycle conditions to fix, such as mode=mirror, and any steps to replay;
                          network=sites runs it on two sites with real network faults, as root
-  --timeout <seconds>    time after which lifecycle takes a pair to be stuck, and applications
-                         a client (120)
+  --timeout <seconds>    time after which lifecycle and power-loss take a pair to be stuck, and
+                         applications a client (120)
   --parts <pattern>      run only the parts whose name matches this regular expression, such as
                          replica-new in the pods drill
   --seed <n>             the first seed (1)
@@ -159,6 +163,7 @@ async function main(): Promise<number> {
     source: await binariesFor(values.source),
     destination: await binariesFor(values.destination),
     kills: count(values.kills, 'kills'),
+    cuts: count(values.cuts, 'cuts'),
     freezes: count(values.freezes, 'freezes'),
     shutdowns: count(values.shutdowns, 'shutdowns'),
     changes: count(values.changes, 'changes'),

@@ -1,5 +1,6 @@
 import { spawnSync } from 'node:child_process';
 import type { TestTagDefinition } from 'vitest/config';
+import { canCutPower, POWER_LOSS_REQUIREMENT } from '../drills/power-loss/supported.ts';
 import { NEWEST_ZOOKEEPER, whyNoZooKeeper } from '../sources/zookeeper/kit/jars.ts';
 import { findChromium } from './browser.ts';
 import { findProgram } from './find-program.ts';
@@ -29,6 +30,7 @@ export function requirements(): readonly TestTagDefinition[] {
     unless(whyNoZooKeeper(NEWEST_ZOOKEEPER) === undefined, 'zookeeper', 'a JDK and Maven'),
     unless(SmallDisk.unavailableReason() === undefined, 'tmpfs', 'permission to mount a tmpfs'),
     unless(canCreateSites(), 'sites', SITES_REQUIREMENT),
+    unless(canCutPower(), 'power-loss', POWER_LOSS_REQUIREMENT),
     unless(
       Boolean(process.env.RELEASED_PROGRAM),
       'previous-release',

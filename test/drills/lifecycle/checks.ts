@@ -169,8 +169,12 @@ export function isGreen(status: Status): boolean {
   const isOnlyGuest =
     warnsOfGuest(status) &&
     conditions.every(({ name, state }) => state === 'met' || ['keys', 'auth'].includes(name));
+  const isOnlyShortHistory =
+    /history was deleted, because it exceeded --log-max-size/.test(verdict?.text ?? '') &&
+    conditions.every(({ name, state }) => state === 'met' || name === 'history');
   return (
     verdict?.state === 'good' ||
+    isOnlyShortHistory ||
     isOnlyGap ||
     isOnlyGuest ||
     notices.some(text => verdict?.text === `Replicating, but ${text}`)

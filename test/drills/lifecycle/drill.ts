@@ -52,6 +52,6 @@ async function runSeed(seed: number, options: DrillOptions, findings: Findings):
 }
 
 /** The time is that of the processes' logs. */
-function log(line: string): void {
+export function log(line: string): void {
   console.error(`    ${new Date().toISOString().slice(11, 23)} ${line}`);
 }
