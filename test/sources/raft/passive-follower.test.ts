@@ -271,13 +271,14 @@ test('flushes a state copy to disk while it arrives, not only at the end', async
 });
 
 test('stays cold, but able to take over, when there is no disk space for a state copy', async () => {
+  const dataDir = newDataDir();
+  const storage = await storageOf(dataDir, []);
   const full = Object.assign(new Error('ENOSPC: no space left on device'), { code: 'ENOSPC' });
   const write = vi.spyOn(await fileHandlePrototype(), 'writeFile').mockRejectedValue(full);
   cleanUps.push(() => write.mockRestore());
   const handle: Route['handle'] = (_, response) => void response.write(partFrame(Buffer.alloc(9)));
   const url = await serveCopy(handle);
-  const dataDir = newDataDir();
-  const { standby, errors } = follow(url, dataDir, await storageOf(dataDir, []));
+  const { standby, errors } = follow(url, dataDir, storage);
   await until(() => errors.recent.length > 0, 'the error to be reported');
   expect(errors.recent).toMatchObject([
     { code: 'STANDBY_COLD', message: expect.stringContaining('ENOSPC') },
