@@ -1,42 +1,61 @@
 import type { X509Certificate } from 'node:crypto';
-import { join } from 'node:path';
+import { dirname, join, parse } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
+import type { KeyType } from '../base/tls/member-probe.ts';
 import { describeUsageRestriction } from '../base/tls/own-certificate.ts';
-import { certificatesOf, privateKeyOf, readPem, type TlsFiles } from '../base/tls/tls-files.ts';
+import type { KeyPair, PortFiles } from '../base/tls/pki-folder.ts';
+import { certificatesOf, privateKeyOf, readPem } from '../base/tls/tls-files.ts';
 import { isValidForHost } from '../base/tls/tls-names.ts';
 import type { Side } from '../config/load.ts';
 import { exists, type NewFiles } from './new-files.ts';
 import { MissingInput } from './request.ts';
-import { type Authority, issueCertificate, newKey, signingRequest } from './x509.ts';
+import { type Authority, issueCertificate, type Names, newKey, signingRequest } from './x509.ts';
 
-/*
- * Gets etcd-syncer one certificate from each cluster's CA, for its client and peer connections. A
- * "PKI folder" has the layout of kubeadm's /etc/kubernetes/pki/etcd, and needs only its ca.crt.
- */
+/* Gets etcd-syncer a certificate from one of a cluster's CAs. */
 
-/** The paths of etcd-syncer's own files for one cluster. */
-export interface Identity {
+/** At a client port, this is also the etcd user, unless a login is configured. */
+export const COMMON_NAME = 'etcd-syncer';
+
+/** The paths of the files that etcd-syncer uses with one CA. */
+export interface Identity extends KeyPair {
   readonly ca: string;
-  readonly cert: string;
-  readonly key: string;
-  readonly request: string;
+  /** Absent if the files are a PKI folder's. They stay there, where their issuer renews them. */
+  readonly request?: string;
 }
 
-export interface IdentityOptions {
-  readonly side: Side;
-  readonly pki: string;
+/** A cluster has a second identity only if its peer ports do not accept the first. */
+export type IdentityName = Side | `${Side}-peer`;
+
+export interface IdentityOptions extends Names {
+  readonly name: IdentityName;
+  readonly pki: PortFiles;
   /** Where etcd-syncer's own files are. */
   readonly folder: string;
-  /** The names and addresses that the certificate needs. */
-  readonly hosts: readonly string[];
+  readonly keyType: KeyType;
+  /** Further hosts to ask for, which a CA is free to leave out. */
+  readonly aliases?: readonly string[];
   /** Whether the CA's key may be used; undefined if the operator has not said. */
   readonly mayIssue: boolean | undefined;
 }
 
-/** Returns kubeadm's client certificate, for a first look at the cluster, if the folder has one. */
-export function borrowedFiles(pki: string): TlsFiles | undefined {
-  const [cert, key] = [join(pki, 'healthcheck-client.crt'), join(pki, 'healthcheck-client.key')];
-  return exists(cert) && exists(key) ? { ca: join(pki, 'ca.crt'), cert, key } : undefined;
+/** A request that must be signed elsewhere. */
+export interface Unsigned {
+  readonly side: Side;
+  /** The CA's certificate, in the PKI folder. */
+  readonly ca: string;
+  readonly request: string;
+  /** Where the result is expected. */
+  readonly cert: string;
+}
+
+/** For etcd-syncer.yaml, this is etcd-syncer.credentials. */
+export function credentialsFolder(out: string): string {
+  return join(dirname(out), `${parse(out).name}.credentials`);
+}
+
+export function ownIdentity(folder: string, name: IdentityName): Required<Identity> {
+  const path = join(folder, name);
+  return { ca: `${path}-ca.crt`, cert: `${path}.crt`, key: `${path}.key`, request: `${path}.csr` };
 }
 
 /**
@@ -47,64 +66,99 @@ export async function prepareIdentity(
   options: IdentityOptions,
   files: NewFiles,
 ): Promise<Identity> {
-  const { side, pki, folder, hosts, mayIssue } = options;
-  const own = (suffix: string): string => join(folder, `${side}${suffix}`);
-  const identity = {
-    ca: own('-ca.crt'),
-    cert: own('.crt'),
-    key: own('.key'),
-    request: own('.csr'),
-  };
-  const [caFile, caKeyFile] = [join(pki, 'ca.crt'), join(pki, 'ca.key')];
-  const authorities = certificatesOf(await readPem(caFile), caFile);
+  const { name, pki, folder, keyType, commonName, hosts, aliases = [], mayIssue } = options;
+  const identity = ownIdentity(folder, name);
+  const authorities = await readCertificates(pki.ca);
+  const mayBorrow = pki.caKey === undefined && mayIssue !== false && !exists(identity.cert);
+  if (mayBorrow && pki.pair && (await findProblem(pki.pair, authorities, hosts)) === undefined)
+    return { ca: pki.ca, ...pki.pair };
+
   if (exists(identity.ca) && String(await readPem(identity.ca)) !== authorities.join('')) {
     const text = `${folder} has certificates from another CA, and init overwrites no file: move that folder away, or choose another --out`;
     throw new SyncerError('CONFIG_FILE', text);
   }
   // Not a copy of the file, which might also hold the key.
   files.write(identity.ca, authorities.join(''));
-  if (!exists(identity.key)) files.write(identity.key, newKey());
+  if (!exists(identity.key)) files.write(identity.key, newKey(keyType));
   const key = privateKeyOf(await readPem(identity.key), identity.key);
-  if (!exists(identity.request)) files.write(identity.request, await signingRequest(key, hosts));
+  const names = { commonName, hosts: [...new Set([...hosts, ...aliases])] };
+  if (!exists(identity.request)) files.write(identity.request, await signingRequest(key, names));
 
-  if (!exists(identity.cert) && exists(caKeyFile) && mayIssue !== false) {
-    if (mayIssue === undefined) throw missingConsent(caKeyFile);
-    const authority = await readAuthority(authorities, caKeyFile);
-    files.write(identity.cert, await issueCertificate(key, hosts, authority, Date.now()));
+  if (!exists(identity.cert)) {
+    const authority = await readAuthority(pki, mayIssue);
+    if (authority === undefined) return identity;
+    files.write(identity.cert, await issueCertificate(key, names, authority, Date.now()));
   }
-  if (exists(identity.cert)) {
-    const chain = certificatesOf(await readPem(identity.cert), identity.cert);
-    const problem = findProblem(chain, authorities, hosts);
-    if (problem !== undefined) {
-      const text = `${identity.cert} ${problem}: delete it and ${identity.request}, and repeat this command`;
-      throw new SyncerError('TLS_FILES', text);
-    }
-  }
-  return identity;
+  const problem = await findProblem(identity, authorities, hosts);
+  if (problem === undefined) return identity;
+  const text = `${identity.cert} ${problem}: delete it and ${identity.request}, and repeat this command`;
+  throw new SyncerError('TLS_FILES', text);
 }
 
-async function readAuthority(
-  authorities: readonly X509Certificate[],
-  keyFile: string,
-): Promise<Authority> {
-  const key = privateKeyOf(await readPem(keyFile), keyFile);
-  const certificate = authorities.find(each => each.ca && each.checkPrivateKey(key));
-  if (certificate !== undefined) return { certificate, key };
-  throw new SyncerError('TLS_FILES', `${keyFile} is not the key of a CA in the ca.crt beside it`);
+export async function readCertificates(
+  path: string,
+): Promise<[X509Certificate, ...X509Certificate[]]> {
+  // certificatesOf rejects a file without certificates.
+  return certificatesOf(await readPem(path), path) as [X509Certificate];
+}
+
+/** Returns undefined if requests must be signed elsewhere. Throws MissingInput to ask for consent. */
+export async function readAuthority(
+  { ca, caKey }: PortFiles,
+  mayIssue: boolean | undefined,
+): Promise<Authority | undefined> {
+  if (caKey === undefined || mayIssue === false) return undefined;
+  if (mayIssue === undefined) throw missingConsent(caKey);
+  const key = privateKeyOf(await readPem(caKey), caKey);
+  const matching = (await readCertificates(ca)).filter(
+    each => each.ca && each.checkPrivateKey(key),
+  );
+  if (matching.length === 0)
+    throw new SyncerError('TLS_FILES', `${caKey} is not the key of a CA in ${ca}`);
+  const certificate = matching.reduce(laterToExpire);
+  if (!hasExpired(certificate)) return { certificate, key };
+  throw new SyncerError('TLS_EXPIRED', `the CA in ${ca} expired on ${certificate.validTo}`);
 }
 
 /** A CA may drop the names and usages of a request, as OpenSSL does by default. */
-function findProblem(
-  chain: readonly X509Certificate[],
+export async function findProblem(
+  { cert, key }: KeyPair,
   authorities: readonly X509Certificate[],
   hosts: readonly string[],
-): string | undefined {
+): Promise<string | undefined> {
+  const chain = await readCertificates(cert);
   const [leaf] = chain;
-  if (!chain.some(each => authorities.some(({ publicKey }) => each.verify(publicKey))))
-    return "is not signed by this cluster's CA";
-  const missing = hosts.filter(host => !isValidForHost(leaf?.subjectAltName, host));
+  if (!isSignedBy(chain, authorities))
+    return "is not signed by this cluster's CA, or lacks the intermediate CAs";
+  const missing = hosts.filter(host => !isValidForHost(leaf.subjectAltName, host));
   if (missing.length > 0) return `does not name ${missing.join(', ')}`;
-  return leaf && describeUsageRestriction(leaf);
+  const restriction = describeUsageRestriction(leaf);
+  if (restriction !== undefined) return restriction;
+  if (hasExpired(leaf)) return `expired on ${leaf.validTo}`;
+  const hasKey = leaf.checkPrivateKey(privateKeyOf(await readPem(key), key));
+  return hasKey ? undefined : `does not match the key in ${key}`;
+}
+
+/** True if signatures lead from the chain's first certificate to one of the authorities. */
+export function isSignedBy(
+  [first, ...rest]: readonly X509Certificate[],
+  authorities: readonly X509Certificate[],
+): boolean {
+  const isIssuer = ({ publicKey }: X509Certificate): boolean => first?.verify(publicKey) === true;
+  if (authorities.some(isIssuer)) return true;
+  const issuer = rest.find(isIssuer);
+  return (
+    issuer !== undefined &&
+    isSignedBy([issuer, ...rest.filter(each => each !== issuer)], authorities)
+  );
+}
+
+export function laterToExpire(a: X509Certificate, b: X509Certificate): X509Certificate {
+  return Date.parse(b.validTo) > Date.parse(a.validTo) ? b : a;
+}
+
+function hasExpired({ validTo }: X509Certificate): boolean {
+  return Date.parse(validTo) < Date.now();
 }
 
 function missingConsent(keyFile: string): MissingInput {
@@ -113,7 +167,7 @@ function missingConsent(keyFile: string): MissingInput {
     `add --issue-certificates to sign it with ${keyFile}, or --issue-certificates=false for signing requests`,
     {
       answers: 'issueCertificates',
-      text: `Sign with each folder's ca.key, such as ${keyFile}? Otherwise, init writes signing requests.`,
+      text: `Sign with each CA's key, such as ${keyFile}? Otherwise, init writes signing requests.`,
       kind: 'yes-no',
     },
   );

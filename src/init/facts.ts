@@ -3,7 +3,7 @@ import type { TokenKind } from '../clusters/clients/tokens.ts';
 import type { Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import type { WriteRate } from '../preflight/write-rate.ts';
-import type { Identity } from './certificates.ts';
+import type { Identity, IdentityName } from './certificates.ts';
 import type { Reach } from './endpoints.ts';
 import type { Settings } from './request.ts';
 
@@ -58,8 +58,8 @@ export interface Facts {
   readonly source: Source;
   readonly dest: Destination;
   readonly host: Host;
-  /** The files made for each cluster that has a PKI folder. */
-  readonly identities: Readonly<Partial<Record<Side, Identity>>>;
+  /** The files for each cluster that has a PKI folder. */
+  readonly identities: Readonly<Partial<Record<IdentityName, Identity>>>;
   /** Why a plan for replica mode has failed its checks. */
   readonly replicaFailure?: string;
 }

@@ -1,7 +1,7 @@
 import { dirname, join, parse } from 'node:path';
 import { shellQuote } from '../base/util/shell-quote.ts';
 import { ETCDCTL_VARIABLES, type Side } from '../config/load.ts';
-import { type Config, environmentName } from '../config/options.ts';
+import type { Config } from '../config/options.ts';
 import type { Choice, Facts } from './facts.ts';
 import { SIDES } from './request.ts';
 
@@ -62,8 +62,8 @@ function createLogin(side: Side, config: Config, passwordFile: string): string[]
     return value ? `${ETCDCTL_VARIABLES[`source${name}`]}=${shellQuote(String(value))}` : [];
   });
   const rootFile = config[`${side}PasswordFile`];
-  const password = rootFile ? `(cat ${shellQuote(rootFile)})` : environmentName(`${side}-password`);
-  if (config[`${side}User`] !== undefined) variables.push(`ETCDCTL_PASSWORD="$${password}"`);
+  if (config[`${side}User`] && rootFile)
+    variables.push(`ETCDCTL_PASSWORD="$(cat ${shellQuote(rootFile)})"`);
   return [
     `  (export ${variables.join(' ')}`,
     `   etcdctl role add ${USER}`,

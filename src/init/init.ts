@@ -1,7 +1,9 @@
 import { dirname, join, parse } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
-import type { TlsFiles } from '../base/tls/tls-files.ts';
+import { probeMembers } from '../base/tls/member-probe.ts';
+import { type PkiFolder, readPkiFolder } from '../base/tls/pki-folder.ts';
+import { loadTlsFiles, type TlsFiles } from '../base/tls/tls-files.ts';
 import type { Context } from '../config/context.ts';
 import { hostsOf } from '../config/hosts.ts';
 import { type LoadedConfig, loadConfig, loadSettings, type Side } from '../config/load.ts';
@@ -10,11 +12,19 @@ import { advertiseUrls } from '../config/own-urls.ts';
 import { isServiceConfig } from '../config/systemd.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
-import { borrowedFiles, type Identity, prepareIdentity } from './certificates.ts';
+import {
+  COMMON_NAME,
+  credentialsFolder,
+  type Identity,
+  prepareIdentity,
+  type Unsigned,
+} from './certificates.ts';
 import { configText } from './config-text.ts';
+import { isSecure } from './endpoints.ts';
 import type { Cluster, Facts, Host } from './facts.ts';
 import { addressesToward, findFreePorts } from './host.ts';
 import { exists, NewFiles, refuseExisting } from './new-files.ts';
+import { keyTypeFor, preparePeerIdentity } from './peer-identity.ts';
 import { type Plan, peerUrlsOf, plan } from './plan.ts';
 import { type InitFlags, readGiven, type Settings, SIDES } from './request.ts';
 import { DROP_IN, shareWithService } from './service.ts';
@@ -44,7 +54,11 @@ export type Outcome =
       readonly dropIn: string | undefined;
     }
   /** The configuration is written only once these are signed. */
-  | { readonly kind: 'unsigned'; readonly identities: Facts['identities'] };
+  | {
+      readonly kind: 'unsigned';
+      readonly unsigned: readonly Unsigned[];
+      readonly identities: Facts['identities'];
+    };
 
 /** One attempt to write the configuration. After MissingInput, it can be repeated with the answer. */
 export async function initialize(options: InitOptions): Promise<Outcome> {
@@ -59,20 +73,24 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
     given = { ...given, [`${side}PasswordFile`]: path };
   }
 
-  const identities = await prepareIdentities(options, given, files);
-  const unsigned = Object.entries(identities).filter(([, { cert }]) => !exists(cert));
-  if (unsigned.length > 0) {
-    files.keep(Object.values(identities).flatMap(identity => Object.values(identity)));
-    return { kind: 'unsigned', identities: Object.fromEntries(unsigned) };
-  }
+  const hasPki = SIDES.some(side => flags[`${side}Pki`] !== undefined);
+  const hosts = hasPki ? await certificateHosts(options, given) : [];
+  const clients = await prepareClientIdentities(options, given, hosts, files);
+  const clientRequests = keepRequests(flags, clients, files);
+  if (clientRequests !== undefined) return clientRequests;
 
-  const tls = SIDES.map(side => clientSettings(side, identities[side]));
+  const tls = SIDES.map(side => clientSettings(side, clients[side]));
   const context = contextWith(options, Object.assign({}, ...tls, given));
   const { config } = context;
   const source = await surveySource(context);
   const dest = await surveyDestination(context, source);
   const host = await surveyHost(out, config, given, source, dest);
-  const facts = { given, config, source, dest, host, identities };
+  const surveyed = { given, config, source, dest, host, identities: clients };
+  const identities = await withPeerIdentities(options, surveyed, hosts, files);
+  const peerRequests = keepRequests(flags, identities, files);
+  if (peerRequests !== undefined) return peerRequests;
+
+  const facts = { ...surveyed, identities };
   const chosen = await findWorkingPlan(facts, options);
   const all = chosenSettings(chosen);
   options.validate(loadSettings(all, environment));
@@ -109,48 +127,87 @@ function chosenSettings({ choices }: Plan): Settings {
   return Object.assign({}, ...choices.map(choice => choice.settings));
 }
 
-/** For etcd-syncer.yaml, this is etcd-syncer.credentials. */
-function credentialsFolder(out: string): string {
-  return join(dirname(out), `${parse(out).name}.credentials`);
-}
-
-async function prepareIdentities(
+async function prepareClientIdentities(
   options: InitOptions,
   given: Settings,
+  hosts: readonly string[],
   files: NewFiles,
 ): Promise<Facts['identities']> {
   const { flags, out } = options;
+  const { config } = contextWith(options, given);
+  const common = { hosts, folder: credentialsFolder(out), mayIssue: flags.issueCertificates };
   const identities: Partial<Record<Side, Identity>> = {};
-  let hosts: readonly string[] | undefined;
   for (const side of SIDES) {
-    const pki = flags[`${side}Pki`];
+    const pki = pkiOf(side, flags)?.client;
     if (pki === undefined) continue;
-    hosts ??= await certificateHosts(options, given);
-    const request = {
-      side,
-      pki,
-      hosts,
-      folder: credentialsFolder(out),
-      mayIssue: flags.issueCertificates,
-    };
-    identities[side] = await prepareIdentity(request, files);
+    const members = await probeMembers(
+      config[`${side}Endpoints`],
+      await loadTlsFiles({ ca: pki.ca }),
+    );
+    const wanted = { name: side, pki, commonName: COMMON_NAME, keyType: keyTypeFor(members) };
+    identities[side] = await prepareIdentity({ ...common, ...wanted }, files);
   }
   return identities;
+}
+
+/** This comes second, because only a client can ask for the peer URLs. */
+async function withPeerIdentities(
+  { flags, out }: InitOptions,
+  facts: Facts,
+  hosts: readonly string[],
+  files: NewFiles,
+): Promise<Facts['identities']> {
+  if (!plan(facts).hasLearner) return facts.identities;
+  const { config } = facts;
+  const common = {
+    config,
+    hosts,
+    folder: credentialsFolder(out),
+    mayIssue: flags.issueCertificates,
+  };
+  const identities = { ...facts.identities };
+  for (const [side, givenUrls, givenCert] of [
+    ['source', config.sourcePeers, config.peerCertFile],
+    ['dest', config.standbyPeers, config.standbyPeerCertFile],
+  ] as const) {
+    const [client, pki] = [identities[side], pkiOf(side, flags)?.peer];
+    const urls = givenUrls.length > 0 ? givenUrls : peerUrlsOf(facts[side]);
+    if (!client || !pki || givenCert !== undefined || !urls.some(isSecure)) continue;
+    const name = `${side}-peer` as const;
+    const peer = await preparePeerIdentity({ ...common, name, pki, client, urls }, files);
+    if (peer !== undefined) identities[name] = peer;
+  }
+  return identities;
+}
+
+/** If a request must be signed elsewhere, keeps the identities for the next run, and returns the outcome. */
+function keepRequests(
+  flags: InitFlags,
+  identities: Facts['identities'],
+  files: NewFiles,
+): Outcome | undefined {
+  const unsigned = SIDES.flatMap(side => {
+    const peer = identities[`${side}-peer`];
+    const { request, cert } = peer ?? identities[side] ?? {};
+    const ca = pkiOf(side, flags)?.[peer ? 'peer' : 'client'].ca;
+    return ca && request && cert && !exists(cert) ? { side, ca, request, cert } : [];
+  });
+  if (unsigned.length === 0) return undefined;
+  files.keep(Object.values(identities).flatMap(identity => Object.values(identity)));
+  return { kind: 'unsigned', unsigned, identities };
+}
+
+function pkiOf(side: Side, flags: InitFlags): PkiFolder | undefined {
+  const folder = flags[`${side}Pki`];
+  return folder === undefined ? undefined : readPkiFolder(folder, side);
 }
 
 /** Members check both the host that they dial, and the address that etcd-syncer connects from. */
 async function certificateHosts(options: InitOptions, given: Settings): Promise<string[]> {
   const { config } = contextWith(options, given);
   const urls = [...config.sourcePeers, ...config.standbyPeers];
-  for (const side of SIDES) {
-    const pki = options.flags[`${side}Pki`];
-    const borrowed = pki === undefined ? {} : borrowedFiles(pki);
-    if (borrowed !== undefined) {
-      const context = contextWith(options, { ...clientSettings(side, borrowed), ...given });
-      urls.push(...(await listPeerUrls(side, context)));
-    }
-    urls.push(...config[`${side}Endpoints`]);
-  }
+  for (const side of SIDES)
+    urls.push(...(await previewPeerUrls(side, options, given)), ...config[`${side}Endpoints`]);
   const isGiven = (given.initialAdvertisePeerUrls ?? given.listenPeerUrls) !== undefined;
   const advertised = isGiven ? advertiseUrls(config).filter(url => !isWildcard(url)) : [];
   const named = hostsOf(advertised).map(host => host.replace(/^\[|\]$/g, ''));
@@ -158,6 +215,24 @@ async function certificateHosts(options: InitOptions, given: Settings): Promise<
   if (hosts.length > 0) return hosts;
   const text = `this host has no route to ${urls.join(', ')}, so its address is not known: correct the endpoints, or set --initial-advertise-peer-urls`;
   throw new SyncerError('CONFIG_INVALID', text);
+}
+
+/** Borrows a certificate from the PKI folder. Without one that works, the peer URLs stay unknown. */
+async function previewPeerUrls(
+  side: Side,
+  options: InitOptions,
+  given: Settings,
+): Promise<string[]> {
+  const pki = pkiOf(side, options.flags)?.client;
+  if (pki !== undefined && pki.pair === undefined) return [];
+  const borrowed = clientSettings(side, { ca: pki?.ca, ...pki?.pair });
+  try {
+    return await listPeerUrls(side, contextWith(options, { ...borrowed, ...given }));
+  } catch (error) {
+    if (pki && error instanceof SyncerError && ['TLS_FILES', 'TLS_REFUSED'].includes(error.code))
+      return [];
+    throw error;
+  }
 }
 
 async function surveyHost(

@@ -3,7 +3,7 @@ import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Configuration } from '../base/model/configuration.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import type { Side } from '../config/load.ts';
-import { environmentName, OPTIONS, type OptionName } from '../config/options.ts';
+import { OPTIONS, type OptionName } from '../config/options.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
 import { raisedLogSize } from '../preflight/sizing.ts';
@@ -22,6 +22,7 @@ export interface Plan {
   /** The reasons for the main choices. */
   readonly summary: readonly string[];
   readonly choices: readonly Choice[];
+  readonly hasLearner: boolean;
   /** True if replica mode was only preferred, so that a mirror will do if it fails its checks. */
   readonly isTentative: boolean;
 }
@@ -66,6 +67,7 @@ export function plan(facts: Facts): Plan {
   return {
     summary: [...main, ...promotion, ...logSize].map(each => each.reason),
     choices: withGiven(choices, given),
+    hasLearner,
     isTentative: isReplica && !isRequired,
   };
 }
@@ -229,21 +231,15 @@ function describeCluster(side: Side, facts: Facts): Choice {
     facts[side === 'source' ? 'dest' : 'source'],
   );
   const version = contents === undefined ? '' : `, etcd ${contents.version}`;
-  const user = given[`${side}User`];
-  const passwordFile = given[`${side}PasswordFile`];
-  const variable =
-    user && !passwordFile
-      ? ` The password is read from ${environmentName(`${side}-password`)}.`
-      : '';
   return {
-    reason: `The ${SIDE_NAMES[side]} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}${variable}`,
+    reason: `The ${SIDE_NAMES[side]} is cluster ${clusterId.toString(16)}${version}.${note === undefined ? '' : ` ${note}`}`,
     settings: {
       [`${side}Endpoints`]: endpoints,
       [`${side}Cacert`]: given[`${side}Cacert`] ?? ca,
       [`${side}Cert`]: given[`${side}Cert`] ?? cert,
       [`${side}Key`]: given[`${side}Key`] ?? key,
-      [`${side}User`]: user,
-      [`${side}PasswordFile`]: passwordFile,
+      [`${side}User`]: given[`${side}User`],
+      [`${side}PasswordFile`]: given[`${side}PasswordFile`],
     },
   };
 }
@@ -272,8 +268,8 @@ function chooseLimits({ dest, config }: Facts): Choice[] {
 
 function chooseLearner(facts: Facts, isReplica: boolean): Choice[] {
   const { config, source, dest, identities } = facts;
-  const own = hasPeerTls(source) ? identities.source : undefined;
-  const standby = hasPeerTls(dest) ? identities.dest : undefined;
+  const own = hasPeerTls(source) ? (identities['source-peer'] ?? identities.source) : undefined;
+  const standby = hasPeerTls(dest) ? (identities['dest-peer'] ?? identities.dest) : undefined;
   if (hasPeerTls(source) && !(own ?? config.peerTrustedCaFile ?? config.peerCertFile))
     throw missingPki(
       'source',

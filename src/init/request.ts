@@ -39,7 +39,7 @@ export class MissingInput extends SyncerError {
 }
 
 export function missingPki(side: Side, problem: string, alternative: string): MissingInput {
-  const folder = "folder with the cluster's ca.crt, such as /etc/kubernetes/pki/etcd";
+  const folder = "folder with the cluster's CA, such as /etc/kubernetes/pki/etcd";
   return new MissingInput(problem, `set --${side}-pki to a ${folder}, or ${alternative}`, {
     answers: `${side}Pki`,
     text: `Enter a ${folder}:`,
@@ -59,7 +59,7 @@ export function missingUser(side: Side, problem: string): MissingInput {
 export interface Given {
   /** With absolute paths and full URLs, and without passwords. */
   readonly settings: Settings;
-  /** The passwords that `run` could not find by itself, and so need a file. */
+  /** The passwords that are in no file yet. A service would not inherit this command's variables. */
   readonly passwords: Readonly<Partial<Record<Side, string>>>;
 }
 
@@ -90,9 +90,10 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
     const [user = '', ...rest] = login.split(':');
     settings[`${side}User`] = user;
     const variable = environmentName(`${side}-password`);
-    if (rest.length === 0 && (settings[`${side}PasswordFile`] || environment[variable])) continue;
+    if (rest.length === 0 && settings[`${side}PasswordFile`]) continue;
     const inherited = side === 'source' ? environment.ETCDCTL_PASSWORD : undefined;
-    const password = rest.join(':') || flags[`${side}Password`] || inherited;
+    const password =
+      rest.join(':') || environment[variable] || flags[`${side}Password`] || inherited;
     if (!password) throw missingPassword(side, user, variable);
     passwords[side] = password;
   }

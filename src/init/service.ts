@@ -15,7 +15,7 @@ export const DROP_IN: string = join(DROP_IN_FOLDER, 'init.conf');
 const HIDDEN = /^\/(home|root|run\/user|tmp|var\/tmp)\//;
 
 /**
- * Lets the service's dynamic user read what the configuration names. The configuration and the
+ * Lets the service's dynamic user read what the configuration names. The configuration and init's
  * certificates hold no secret and become public, so that a renewal needs no restart. Every other
  * file is passed as a systemd credential. Returns true if that needed a drop-in.
  */
@@ -25,7 +25,8 @@ export function shareWithService(
   identities: readonly Identity[],
   files: NewFiles,
 ): boolean {
-  const publicFiles = [out, ...identities.flatMap(({ ca, cert }) => [ca, cert])];
+  const own = identities.filter(({ request }) => request !== undefined);
+  const publicFiles = [out, ...own.flatMap(({ ca, cert }) => [ca, cert])];
   for (const path of publicFiles) {
     addMode(path, 0o044);
     addMode(dirname(path), 0o011);

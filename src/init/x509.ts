@@ -10,10 +10,11 @@ import {
 import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 import { SyncerError } from '../base/errors/errors.ts';
+import { type KeyType, keyTypeOf } from '../base/tls/member-probe.ts';
+import { parseAltNames } from '../base/tls/tls-names.ts';
 
 /* Makes etcd-syncer's key, signing request and certificate. All results are PEM. */
 
-const SUBJECT = 'CN=etcd-syncer';
 /** As long as kubeadm's own certificates. */
 export const VALID_DAYS = 365;
 const DAY_MS = 86_400_000;
@@ -34,17 +35,33 @@ export interface Authority {
   readonly key: KeyObject;
 }
 
-export function newKey(): string {
-  const { privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+export interface Names {
+  readonly commonName: string;
+  /** The host names and addresses. */
+  readonly hosts: readonly string[];
+}
+
+export function namesOf(certificate: X509Certificate): Names {
+  const { hosts, addresses } = parseAltNames(certificate.subjectAltName);
+  // Of several common names, Go takes the last.
+  const commonName = [certificate.toLegacyObject().subject?.CN].flat().at(-1) ?? '';
+  return { commonName, hosts: [...hosts, ...addresses] };
+}
+
+export function newKey(type: KeyType): string {
+  const { privateKey } =
+    type === 'RSA'
+      ? generateKeyPairSync('rsa', { modulusLength: 2_048 })
+      : generateKeyPairSync('ec', { namedCurve: 'P-256' });
   return privateKey.export({ type: 'pkcs8', format: 'pem' }).toString();
 }
 
-export async function signingRequest(key: KeyObject, hosts: readonly string[]): Promise<string> {
+export async function signingRequest(key: KeyObject, names: Names): Promise<string> {
   const request = await x509.Pkcs10CertificateRequestGenerator.create({
-    name: SUBJECT,
+    name: subjectFor(names),
     keys: { privateKey: await toWebKey(key), publicKey: await toWebKey(createPublicKey(key)) },
     signingAlgorithm: algorithmOf(key),
-    extensions: extensionsFor(hosts),
+    extensions: extensionsFor(key, names),
   });
   return `${request.toString('pem')}\n`;
 }
@@ -52,14 +69,14 @@ export async function signingRequest(key: KeyObject, hosts: readonly string[]): 
 /** The certificate expires no later than the authority's. */
 export async function issueCertificate(
   key: KeyObject,
-  hosts: readonly string[],
+  names: Names,
   authority: Authority,
   nowMs: number,
 ): Promise<string> {
   const issuer = new x509.X509Certificate(authority.certificate.toString());
   const keyId = issuer.getExtension(x509.SubjectKeyIdentifierExtension)?.keyId;
   const certificate = await x509.X509CertificateGenerator.create({
-    subject: SUBJECT,
+    subject: subjectFor(names),
     // Go compares the encoded names, which would not survive a conversion to text.
     issuer: issuer.subjectName,
     notBefore: new Date(nowMs - BACKDATE_MS),
@@ -68,7 +85,7 @@ export async function issueCertificate(
     signingKey: await toWebKey(authority.key),
     signingAlgorithm: algorithmOf(authority.key),
     extensions: [
-      ...extensionsFor(hosts),
+      ...extensionsFor(key, names),
       // kubeadm gives every CA the same name, so only this tells them apart in a bundle.
       ...(keyId === undefined ? [] : [new x509.AuthorityKeyIdentifierExtension(keyId)]),
     ],
@@ -76,12 +93,19 @@ export async function issueCertificate(
   return `${certificate.toString('pem')}\n`;
 }
 
+/** The explicit type keeps the library from reading escapes in the name. */
+function subjectFor({ commonName }: Names): x509.Name {
+  return new x509.Name([{ CN: [{ utf8String: commonName }] }]);
+}
+
 /** A peer is both a server and a client. */
-function extensionsFor(hosts: readonly string[]): x509.Extension[] {
+function extensionsFor(key: KeyObject, { hosts }: Names): x509.Extension[] {
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
+  const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
+  const usages = keyTypeOf(key) === 'RSA' ? digitalSignature | keyEncipherment : digitalSignature;
   return [
     new x509.BasicConstraintsExtension(false, undefined, true),
-    new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+    new x509.KeyUsagesExtension(usages, true),
     new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
     new x509.SubjectAlternativeNameExtension(
       hosts.map(value => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value })),

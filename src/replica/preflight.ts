@@ -16,6 +16,7 @@ import { hostPreflight } from '../preflight/host.ts';
 import { checkMembers } from '../preflight/members.ts';
 import { checkOneCluster } from '../preflight/one-cluster.ts';
 import type { SourcePreflightOptions } from '../preflight/options.ts';
+import { checkPeerKey } from '../preflight/peer-key.ts';
 import { checkSkipCompaction } from '../preflight/skip-compaction.ts';
 import { serversOfStandby } from '../server/status/probes/certificate-watch.ts';
 import { fetchMembers } from '../transport/discovery.ts';
@@ -133,6 +134,7 @@ async function* checkStandby(
     yield* await collectFindings('standby members', () =>
       checkMembers('standby', urls, tls, signal),
     );
+    yield* await checkPeerKey(config.standbyListenPeerUrls, urls, tls.material);
     yield* await collectFindings('standby certificates', () =>
       checkServerCertificates('standby', serversOfStandby(config)),
     );

@@ -1,6 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import {
   appendFileSync,
+  chmodSync,
   existsSync,
   mkdtempSync,
   readdirSync,
@@ -11,9 +12,12 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { readPkiFolder } from '../../src/base/tls/pki-folder.ts';
 import { type IdentityOptions, prepareIdentity } from '../../src/init/certificates.ts';
 import { NewFiles } from '../../src/init/new-files.ts';
+import { renewCertificates } from '../../src/init/renew.ts';
+import { namesOf } from '../../src/init/x509.ts';
 import { Authority } from '../kit/certs.ts';
 import { runCommand } from '../kit/run-command.ts';
 
@@ -25,26 +29,37 @@ async function setUp() {
   const authority = await Authority.create('etcd-ca');
   writeFileSync(join(pki, 'ca.crt'), authority.pem);
   writeFileSync(join(pki, 'ca.key'), authority.keyPem);
-  const folder = join(pki, 'out', 'credentials');
+  const folder = join(pki, 'out', 'config.credentials');
   const prepare = async (options: Partial<IdentityOptions> = {}) => {
     using files = new NewFiles();
     const identity = await prepareIdentity(
-      { side: 'source', pki, folder, hosts: HOSTS, mayIssue: true, ...options },
+      {
+        name: 'source',
+        pki: readPkiFolder(pki, 'source').client,
+        folder,
+        keyType: 'ECDSA',
+        commonName: 'etcd-syncer',
+        hosts: HOSTS,
+        mayIssue: true,
+        ...options,
+      },
       files,
     );
     files.keep();
     return identity;
   };
-  return { pki, folder, authority, prepare };
+  const renew = (flags = {}) =>
+    renewCertificates(join(pki, 'out', 'config.yaml'), { sourcePki: pki, ...flags });
+  const openssl = (line: string): Promise<string> =>
+    runCommand('openssl', line.split(' '), { cwd: pki });
+  return { pki, folder, authority, prepare, renew, openssl };
 }
 
 test.for(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
   'OpenSSL accepts a certificate from a CA with the key %s, as a server and as a client',
   { tags: ['openssl'] },
   async kind => {
-    const { pki, prepare } = await setUp();
-    const openssl = (line: string): Promise<string> =>
-      runCommand('openssl', line.split(' '), { cwd: pki });
+    const { prepare, openssl } = await setUp();
     await openssl(`req -x509 -nodes -newkey ${kind} -subj /O=a/CN=ca -keyout ca.key -out ca.crt`);
     const { cert } = await prepare();
     for (const use of ['sslserver -verify_ip fd00::9', 'sslclient -verify_hostname syncer.example'])
@@ -69,7 +84,7 @@ test("the CA's key is used only with consent, and a failure leaves nothing", asy
   const { pki, prepare } = await setUp();
   await expect(prepare({ mayIssue: undefined })).rejects.toThrow('--issue-certificates');
   expect(readdirSync(pki)).toEqual(['ca.crt', 'ca.key']);
-  const { cert, request } = await prepare({ mayIssue: false });
+  const { cert, request = '' } = await prepare({ mayIssue: false });
   expect([cert, request].map(existsSync)).toEqual([false, true]);
 });
 
@@ -86,6 +101,8 @@ test('a certificate that was signed elsewhere is checked, and never replaced', a
     [await Authority.create('etcd-ca'), { hosts: HOSTS }, "not signed by this cluster's CA"],
     [authority, { hosts: [] }, 'does not name 10.1.0.9'],
     [authority, { hosts: HOSTS, uses: ['clientAuth'] }, 'for clients only'],
+    [authority, { hosts: HOSTS, days: -1 }, 'expired on'],
+    [authority, { hosts: HOSTS }, 'does not match the key'],
   ] as const) {
     const signed = await signer.issue({ name: 'etcd-syncer', ...options });
     writeFileSync(cert, signed.cert);
@@ -99,4 +116,73 @@ test("a folder with another CA's certificates is refused as a whole", async () =
   await prepare();
   writeFileSync(join(pki, 'ca.crt'), (await Authority.create('etcd-ca')).pem);
   await expect(prepare()).rejects.toThrow(`${folder} has certificates from another CA`);
+});
+
+test("without the CA's key, the folder's certificate is used in place if it is suitable", async () => {
+  const { pki, folder, authority, prepare } = await setUp();
+  rmSync(join(pki, 'ca.key'));
+  const pair = { cert: join(pki, 'tls.crt'), key: join(pki, 'tls.key') };
+  const issued = await authority.issue({ name: 'any', hosts: HOSTS });
+  writeFileSync(pair.cert, issued.cert);
+  writeFileSync(pair.key, issued.key);
+  expect(await prepare()).toEqual({ ca: join(pki, 'ca.crt'), ...pair });
+  expect(existsSync(folder)).toBe(false);
+  expect(await prepare({ hosts: ['10.1.0.10'] })).toHaveProperty('request');
+  expect(await prepare({ mayIssue: false })).toHaveProperty('request');
+});
+
+describe('a renewal', () => {
+  const read = (path: string): X509Certificate => new X509Certificate(readFileSync(path));
+
+  test("keeps each certificate's key, names and mode, and replaces its file", async () => {
+    const { prepare, renew } = await setUp();
+    const commonName = '#peer, "a" \\ é';
+    const client = await prepare();
+    const { cert } = await prepare({ name: 'source-peer', commonName, keyType: 'RSA' });
+    chmodSync(cert, 0o644);
+    const [before, { ino }] = [read(cert), statSync(cert)];
+    expect(await renew()).toMatchObject({ renewed: [client.cert, cert], unsigned: [] });
+    expect(read(cert).serialNumber).not.toBe(before.serialNumber);
+    expect(read(cert).publicKey.equals(before.publicKey)).toBe(true);
+    expect(namesOf(read(cert))).toEqual({ commonName, hosts: namesOf(before).hosts });
+    expect([client.cert, cert].map(path => statSync(path).mode & 0o777)).toEqual([0o600, 0o644]);
+    expect(statSync(cert).ino).not.toBe(ino);
+  });
+
+  test("replaces nothing if a folder is missing, or is another CA's", async () => {
+    const { prepare, renew } = await setUp();
+    await expect(renew()).rejects.toThrow('set --config');
+    const { cert } = await prepare();
+    await prepare({ name: 'dest' });
+    const { serialNumber } = read(cert);
+    await expect(renew({ sourcePki: undefined })).rejects.toThrow('--source-pki and --dest-pki');
+    await expect(renew({ destPki: (await setUp()).pki })).rejects.toThrow('is not from the CA');
+    expect(read(cert).serialNumber).toBe(serialNumber);
+  });
+
+  test('follows a CA that was extended', { tags: ['openssl'] }, async () => {
+    const { pki, prepare, renew, openssl } = await setUp();
+    const { ca, cert } = await prepare();
+    await openssl('x509 -in ca.crt -signkey ca.key -days 200 -out ca.crt');
+    await renew();
+    const { validTo } = read(join(pki, 'ca.crt'));
+    expect([ca, cert].map(path => read(path).validTo)).toEqual([validTo, validTo]);
+  });
+
+  test('checks what was signed elsewhere before it is used', { tags: ['openssl'] }, async () => {
+    const { prepare, renew, openssl } = await setUp();
+    const { cert, request } = await prepare();
+    const flags = { issueCertificates: false };
+    const waiting = { renewed: [], unsigned: [{ request, cert: `${cert}.new` }] };
+    expect(await renew(flags)).toMatchObject(waiting);
+    const sign = `x509 -req -CA ca.crt -CAkey ca.key -set_serial 7 -in ${request} -out ${cert}.new`;
+    await openssl(sign);
+    await expect(renew(flags)).rejects.toThrow('does not name');
+    await openssl(`${sign} -copy_extensions copy -subj /CN=root`);
+    await expect(renew(flags)).rejects.toThrow('common name');
+    await openssl(`${sign} -copy_extensions copy`);
+    await renew(flags);
+    expect(read(cert).serialNumber).toBe('07');
+    expect(await renew(flags)).toMatchObject(waiting);
+  });
 });

@@ -1,5 +1,6 @@
 // @module-tag ci
 
+import { X509Certificate } from 'node:crypto';
 import {
   cpSync,
   mkdtempSync,
@@ -13,6 +14,8 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
+import { loadTlsFiles } from '../../src/base/tls/tls-files.ts';
+import { serverCertificate } from '../../src/base/tls/tls-probe.ts';
 import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
 import { createKubeadmFolder } from '../kit/etcd-pki.ts';
 import { FaultLink } from '../kit/fault-link.ts';
@@ -24,6 +27,7 @@ import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
 import { until } from '../kit/until.ts';
 import { both } from '../replication/bad-input-helpers.ts';
+import { strictPki } from './strict-pki.ts';
 
 const programs =
   (await releasesForLongSuites()).find(({ version }) => /^3\.[67]/.test(version)) ?? both.source;
@@ -34,11 +38,16 @@ const PKI = ['--source-pki=primary', '--dest-pki=standby'];
 type Extra = Partial<ClusterOptions>;
 
 /** Two clusters, and a folder in which an operator runs the commands. */
-async function setUp({ hasPki = false, destination = {} as Extra, release = programs } = {}) {
+async function setUp({
+  hasPki = false,
+  destination = {} as Extra,
+  release = programs,
+  createPki = createKubeadmFolder,
+} = {}) {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-init-'));
   const optionsOf = async (name: string): Promise<ClusterOptions> => ({
     programs: release,
-    ...(hasPki && (await createKubeadmFolder(join(dir, name)))),
+    ...(hasPki && (await createPki(join(dir, name)))),
   });
   const [source, dest] = await EtcdCluster.startBoth(await optionsOf('primary'), {
     ...(await optionsOf('standby')),
@@ -196,6 +205,93 @@ longTest(
     await runCommand('sh', ['-c', forSource], { cwd: join(site.dir, 'primary') });
     await runCommand('sh', ['-c', forDest], { cwd: join(site.dir, 'standby') });
     await site.expectReplication(await site.init(...flags));
+  },
+);
+
+describe('members with rules for certificates', { tags: ['openssl'] }, () => {
+  const TLS_1_2 = '--tls-max-version=TLS1.2';
+  const RSA_ONLY = [TLS_1_2, '--cipher-suites=TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256'];
+  const ALLOWED_CN = '--peer-cert-allowed-cn=member';
+  const ISSUE = [...PKI, '--mode=replica', '--issue-certificates'];
+  const read = (path: unknown) => new X509Certificate(readFileSync(String(path)));
+
+  test('get their key type and common name, and a renewal needs no restart', async () => {
+    const site = await setUp({ hasPki: true, createPki: strictPki([...RSA_ONLY, ALLOWED_CN]) });
+    const result = await site.init(...ISSUE);
+    expect(result.output).not.toContain('WARNING');
+    const written = site.written();
+    const options = ['source-cert', 'dest-cert', 'peer-cert-file', 'standby-peer-cert-file'];
+    expect(options.map(name => read(written[name]).subject)).toEqual([
+      'CN=etcd-syncer',
+      'CN=etcd-syncer',
+      'CN=member',
+      'CN=member',
+    ]);
+    const [cert, key] = [String(written['peer-cert-file']), String(written['peer-key-file'])];
+    const material = await loadTlsFiles({ cert, key });
+    const { serialNumber } = read(cert);
+    await site.expectReplication(result, async () => {
+      if (read(cert).serialNumber === serialNumber)
+        expect(await site.init(...ISSUE, '--renew')).toMatchObject({ code: 0 });
+      const served = await serverCertificate(String(written['listen-peer-urls']), material);
+      return served !== undefined && served.serialNumber !== serialNumber;
+    });
+  });
+
+  longTest.each([
+    ['an allowed host name', ['--peer-cert-allowed-hostname=peers.test'], {}, 'etcd-syncer'],
+    ['a separate peer CA', [], { hasPeerCa: true }, 'etcd-syncer'],
+    ['an intermediate CA', [...RSA_ONLY, ALLOWED_CN], { isIntermediate: true }, 'member'],
+  ] as const)('replicate with %s', async (_, flags, layout, name) => {
+    const site = await setUp({ hasPki: true, createPki: strictPki(flags, layout) });
+    await site.expectReplication(await site.init(...ISSUE));
+    expect(read(site.written()['peer-cert-file']).subject).toBe(`CN=${name}`);
+  });
+
+  longTest.each([
+    [[...RSA_ONLY, ALLOWED_CN], {}],
+    [['--peer-cert-allowed-hostname=peers.test'], {}],
+    [[ALLOWED_CN], { hasPeerCa: true }],
+  ] as const)('accept signed requests with %j %j', async (flags, layout) => {
+    const site = await setUp({ hasPki: true, createPki: strictPki(flags, layout) });
+    const init = () => site.init(...PKI, '--mode=replica', '--issue-certificates=false');
+    for (const request of ['source.csr', 'source-peer.csr']) {
+      const [forSource = '', forDest = ''] = (await init()).output.match(/openssl x509 .*/g) ?? [];
+      expect(forSource).toContain(request);
+      await runCommand('sh', ['-c', forSource], { cwd: join(site.dir, 'primary') });
+      await runCommand('sh', ['-c', forDest], { cwd: join(site.dir, 'standby') });
+    }
+    await site.expectReplication(await init());
+  });
+
+  longTest.each([
+    [RSA_ONLY, 2],
+    [[TLS_1_2], 0],
+    [RSA_ONLY.slice(1), 0],
+  ] as const)('with %j, an ECDSA key draws %i warnings', async (flags, count) => {
+    const site = await setUp({ hasPki: true, createPki: strictPki(flags) });
+    const { output } = await site.init(
+      ...ISSUE,
+      '--peer-cert-file=primary/ecdsa.crt',
+      '--peer-key-file=primary/ecdsa.key',
+      '--standby-peer-cert-file=standby/ecdsa.crt',
+      '--standby-peer-key-file=standby/ecdsa.key',
+    );
+    expect(output).toContain('Preflight passed');
+    expect(output.match(/TLS_PEER_CERTIFICATE.*with an RSA key/g) ?? []).toHaveLength(count);
+  });
+});
+
+longTest(
+  'passwords from variables are stored, so that the service starts without them',
+  async () => {
+    const site = await setUp();
+    await Promise.all([site.source, site.dest].map(enableAuth));
+    const args = ['init', ...site.endpoints, '--source-user=root', '--dest-user=root'];
+    const env = { ETCD_SYNCER_SOURCE_PASSWORD: PASSWORD, ETCD_SYNCER_DEST_PASSWORD: PASSWORD };
+    const result = await site.exec(args, env);
+    expect(result.output + site.text()).not.toMatch(/horse|ETCD_SYNCER_\w+_PASSWORD/);
+    await site.expectReplication(result);
   },
 );
 

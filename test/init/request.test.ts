@@ -35,7 +35,7 @@ describe("etcdctl's variables", () => {
     };
     expect(readGiven({ ...ENDPOINTS, sourcePki: '/pki' }, environment)).toEqual({
       settings: { ...ENDPOINTS, sourceUser: 'own' },
-      passwords: {},
+      passwords: { source: 'x' },
     });
   });
 

@@ -70,7 +70,7 @@ export function readPkiFolder(folder: string, side: 'source' | 'dest'): PkiFolde
   return { client: filesFor('client'), peer: filesFor('peer') };
 }
 
-function keyNameOf(certificate: string): string {
+export function keyNameOf(certificate: string): string {
   return certificate.replace(/\.pem$/, '-key.pem').replace(/\.crt$/, '.key');
 }
 

@@ -14,7 +14,7 @@ import { firewallRules } from '../../init/firewall.ts';
 import { gatewaySteps } from '../../init/gateway-steps.ts';
 import type { Outcome } from '../../init/init.ts';
 import type { Cluster } from '../../init/facts.ts';
-import { type InitFlags, SIDE_NAMES, SIDES } from '../../init/request.ts';
+import type { InitFlags } from '../../init/request.ts';
 import { LOCAL_CONFIG } from '../../pair/find/candidates.ts';
 import { DISK_SPACE_CHECK, HISTORY_CHECK } from '../../preflight/sizing.ts';
 import { modeOf } from '../modes.ts';
@@ -22,6 +22,12 @@ import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { printLines, stderrLogger } from '../terminal/command-io.ts';
 import { completeCommandsWith } from '../terminal/runnable.ts';
+import {
+  describeIdentities,
+  describePeerIdentities,
+  describeRenewal,
+  signingSteps,
+} from './init-certificates.ts';
 import { withAnswers } from './init-questions.ts';
 import { printFinding, runChecks } from './preflight.ts';
 
@@ -35,8 +41,9 @@ Examples:
   etcd-syncer init --source-endpoints=http://10.0.0.1:2379 --dest-endpoints=http://10.1.0.1:2379
   etcd-syncer init --source-endpoints=https://10.0.0.1:2379 --source-pki=primary/etcd \\
     --dest-endpoints=https://10.1.0.1:2379 --dest-pki=standby/etcd --issue-certificates
+  etcd-syncer init --renew --config=etcd-syncer.yaml --source-pki=primary/etcd --dest-pki=standby/etcd
 
-Run it on etcd-syncer's host. It changes neither cluster, and overwrites no file. It chooses
+Run it on etcd-syncer's host. It changes neither cluster, and only --renew replaces files. It chooses
 --source, --mode and the options of a promotion, unless they are given. Any option of \`run\` is
 copied to the file, and so are the ETCDCTL_* variables, for the source.
 
@@ -48,17 +55,19 @@ export function initCommand(parent: Command): void {
     .option('--out <file>', `the file to write (default: ${LOCAL_CONFIG})`, parsePath)
     .option(
       '--source-pki <dir>',
-      "folder with the source's ca.crt, like /etc/kubernetes/pki/etcd",
+      "folder with the source's CA, like /etc/kubernetes/pki/etcd",
       parsePath,
     )
     .option('--dest-pki <dir>', 'the same for the destination', parsePath)
-    .option('--issue-certificates', "sign etcd-syncer's certificates with each folder's ca.key")
+    .option('--issue-certificates', "sign etcd-syncer's certificates with each CA's key")
+    .option('--renew', "only renew the certificates that init made, with each CA's key")
     .addHelpText('after', EXAMPLES)
-    .action(async (options: InitFlags & { readonly out?: string }) => {
+    .action(async (options: InitFlags & { readonly out?: string; readonly renew?: boolean }) => {
       // A configuration file is the output here, and is never read.
-      const { out: outFlag, config: configFlag, ...given } = options;
+      const { out: outFlag, config: configFlag, renew, ...given } = options;
       const { [environmentName('config')]: configVariable, ...environment } = process.env;
       const out = outFlag ?? parsePath(String(configFlag ?? (configVariable || LOCAL_CONFIG)));
+      if (renew === true) return await renewAndReport(out, given);
       const logger = stderrLogger({ ...loadConfig(given, environment), logLevel: 'error' });
       // Help and completion load every command, and should not wait for the X.509 library.
       const { initialize } = await import('../../init/init.ts');
@@ -88,21 +97,21 @@ async function findFault(config: Config): Promise<string | undefined> {
   return findings.find(({ state, code }) => state === 'error' || code === 'ADOPTION_WAITING')?.text;
 }
 
-async function reportRequests({ identities }: Outcome & { kind: 'unsigned' }): Promise<false> {
-  const steps = SIDES.flatMap(side => {
-    const identity = identities[side];
-    if (identity === undefined) return [];
-    return [
-      `Have the ${SIDE_NAMES[side]}'s CA sign this request, keeping its extensions. With OpenSSL 3, beside ca.key:`,
-      `  openssl x509 -req -CA ca.crt -CAkey ca.key -days 365 -copy_extensions copy -in ${shellQuote(identity.request)} -out ${shellQuote(identity.cert)}`,
-    ];
-  });
+async function renewAndReport(out: string, flags: InitFlags): Promise<void> {
+  const { renewCertificates } = await import('../../init/renew.ts');
+  const { lines, isDone } = describeRenewal(await renewCertificates(out, flags), Date.now());
+  await print(lines);
+  if (!isDone) process.exitCode = EXIT_NOT_READY;
+}
+
+async function reportRequests({
+  unsigned,
+  identities,
+}: Outcome & { kind: 'unsigned' }): Promise<false> {
   await print([
     'Wrote signing requests, and no configuration yet.',
-    '',
-    ...steps,
-    '',
-    'Next: put each certificate at its -out path on this host, and repeat this command.',
+    ...describePeerIdentities(identities),
+    ...signingSteps(unsigned),
   ]);
   return false;
 }
@@ -112,13 +121,9 @@ async function checkAndReport(
   { facts, plan, dropIn }: Outcome & { kind: 'written' },
   out: string,
 ): Promise<boolean> {
-  const issued = Object.values(facts.identities).map(({ cert }) => cert);
   await print([
     `Wrote ${out}, which gives the reason for each setting.`,
-    ...plan.summary.map(reason => `  ${reason}`),
-    ...(issued.length === 0
-      ? []
-      : [`  It uses ${issued.join(' and ')}, and no file in the PKI folders.`]),
+    ...[...plan.summary, ...describeIdentities(facts.identities)].map(line => `  ${line}`),
     ...(dropIn === undefined
       ? []
       : [`  ${dropIn} passes the private files to the service. They must stay in place.`]),

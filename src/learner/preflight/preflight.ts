@@ -8,6 +8,7 @@ import { checkSizing, checkSnapshotSpace } from '../../preflight/host.ts';
 import { checkMembers, checkV2Keys } from '../../preflight/members.ts';
 import type { SourcePreflightOptions } from '../../preflight/options.ts';
 import { checkPacketSize } from '../../preflight/packet-size.ts';
+import { checkPeerKey } from '../../preflight/peer-key.ts';
 import { measureWriteRate } from '../../preflight/write-rate.ts';
 import { serversOfSource } from '../../server/status/probes/certificate-watch.ts';
 import { etcdProbe } from '../../server/status/probes/etcd-probes.ts';
@@ -69,6 +70,7 @@ async function* checkSourceCluster(
   yield* await collectFindings('source members', () =>
     checkMembers('source', urls, source.peerTls, signal),
   );
+  yield* await checkPeerKey(config.listenPeerUrls, urls, source.peerTls.material);
   const probes = urls.map(url => etcdProbe({ url, files: peerFilesOf(config) }, logger));
   yield* await checkPacketSize('source peer MTU', probes, options);
   yield* await collectFindings('source certificates', () =>
