@@ -215,8 +215,14 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
   const ISSUE = [...PKI, '--mode=replica', '--issue-certificates'];
   const read = (path: unknown) => new X509Certificate(readFileSync(String(path)));
 
+  async function setUpStrict(...rules: Parameters<typeof strictPki>) {
+    const site = await setUp({ hasPki: true, createPki: strictPki(...rules) });
+    await site.source.etcdctl(['put', '/config/a', 'value']);
+    return site;
+  }
+
   test('get their key type and common name, and a renewal needs no restart', async () => {
-    const site = await setUp({ hasPki: true, createPki: strictPki([...RSA_ONLY, ALLOWED_CN]) });
+    const site = await setUpStrict([...RSA_ONLY, ALLOWED_CN]);
     const result = await site.init(...ISSUE);
     expect(result.output).not.toContain('WARNING');
     const written = site.written();
@@ -243,7 +249,7 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
     ['a separate peer CA', [], { hasPeerCa: true }, 'etcd-syncer'],
     ['an intermediate CA', [...RSA_ONLY, ALLOWED_CN], { isIntermediate: true }, 'member'],
   ] as const)('replicate with %s', async (_, flags, layout, name) => {
-    const site = await setUp({ hasPki: true, createPki: strictPki(flags, layout) });
+    const site = await setUpStrict(flags, layout);
     await site.expectReplication(await site.init(...ISSUE));
     expect(read(site.written()['peer-cert-file']).subject).toBe(`CN=${name}`);
   });
@@ -253,7 +259,7 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
     [['--peer-cert-allowed-hostname=peers.test'], {}],
     [[ALLOWED_CN], { hasPeerCa: true }],
   ] as const)('accept signed requests with %j %j', async (flags, layout) => {
-    const site = await setUp({ hasPki: true, createPki: strictPki(flags, layout) });
+    const site = await setUpStrict(flags, layout);
     const init = () => site.init(...PKI, '--mode=replica', '--issue-certificates=false');
     for (const request of ['source.csr', 'source-peer.csr']) {
       const [forSource = '', forDest = ''] = (await init()).output.match(/openssl x509 .*/g) ?? [];
@@ -269,7 +275,7 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
     [[TLS_1_2], 0],
     [RSA_ONLY.slice(1), 0],
   ] as const)('with %j, an ECDSA key draws %i warnings', async (flags, count) => {
-    const site = await setUp({ hasPki: true, createPki: strictPki(flags) });
+    const site = await setUpStrict(flags);
     const { output } = await site.init(
       ...ISSUE,
       '--peer-cert-file=primary/ecdsa.crt',

@@ -23,7 +23,7 @@ export const CONNECTION_ERRORS = {
     what: 'A certificate has expired or is not valid yet.',
     why: "The certificate was not renewed in time, or a clock is wrong. The message names its subject, and says whether it is etcd-syncer's or a server's.",
     action:
-      "Run `date -u` on etcd-syncer's host. If the clock is wrong, correct it. If the clock is right, renew the certificate that the message names. A running etcd-syncer picks up the new certificate without a restart.",
+      "Run `date -u` on etcd-syncer's host. If the clock is wrong, correct it. If the clock is right, renew the certificate that the message names. If `init` made it, run `etcd-syncer init --renew --config=FILE --source-pki=DIR --dest-pki=DIR`. A running etcd-syncer picks up the new certificate without a restart.",
     effect: 'retried',
     appliesTo: APPLIES.always,
   },

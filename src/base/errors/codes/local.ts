@@ -215,7 +215,7 @@ export const LOCAL_ERRORS = {
     what: 'A certificate expires within 30 days.',
     why: "The certificate has not been renewed yet. The message says whether it is etcd-syncer's or a server's. Connections that depend on it will fail once it expires.",
     action:
-      'Renew the certificate that the message names, and replace its file. Neither etcd-syncer nor etcd needs a restart.',
+      'If `init` made the certificate that the message names, run `etcd-syncer init --renew --config=FILE --source-pki=DIR --dest-pki=DIR`, with the folders of the CAs. Otherwise renew it, and replace its file. Neither etcd-syncer nor etcd needs a restart.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
@@ -229,9 +229,9 @@ export const LOCAL_ERRORS = {
   },
   TLS_PEER_CERTIFICATE: {
     what: "The source's members will reject etcd-syncer's peer certificate when they connect to it.",
-    why: "The certificate lacks the serverAuth key usage, or does not name the host of etcd-syncer's peer URL. Replication works for now, but stalls as soon as the source has to send a snapshot.",
+    why: "The certificate lacks the serverAuth key usage, has a key type that the members' cipher suites exclude, or does not name the host of etcd-syncer's peer URL. Replication works for now, but stalls as soon as the source has to send a snapshot.",
     action:
-      'Reissue --peer-cert-file with serverAuth and clientAuth. Its alternative names must include the host in --initial-advertise-peer-urls, and the address that members see etcd-syncer connect from. etcd-syncer reloads the file without a restart.',
+      'Reissue --peer-cert-file with serverAuth and clientAuth, and the key type that the members have. Its alternative names must include the host in --initial-advertise-peer-urls, and the address that members see etcd-syncer connect from. etcd-syncer reloads the file without a restart.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
