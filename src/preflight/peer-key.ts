@@ -9,8 +9,7 @@ export async function checkPeerKey(
   peerUrls: readonly string[],
   material: TlsMaterial,
 ): Promise<readonly Finding[]> {
-  if (material.key === undefined || !listenUrls.some(url => url.startsWith('https:')))
-    return [];
+  if (material.key === undefined || !listenUrls.some(url => url.startsWith('https:'))) return [];
   const own = keyTypeOf(createPublicKey(material.key));
   const member = await findKeyConflict(own, await probeMembers(peerUrls, material), material);
   if (member === undefined) return [];

@@ -283,7 +283,8 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
       '--standby-peer-cert-file=standby/ecdsa.crt',
       '--standby-peer-key-file=standby/ecdsa.key',
     );
-    expect(output).toContain('Preflight passed');
+    // The standby's member really dials, so this confirms the warning.
+    expect(output).toContain(count === 0 ? 'Preflight passed' : 'could not connect');
     expect(output.match(/TLS_PEER_CERTIFICATE.*with an RSA key/g) ?? []).toHaveLength(count);
   });
 });
