@@ -1,7 +1,7 @@
 import { createPublicKey } from 'node:crypto';
 import { type Finding, warning } from '../base/errors/finding.ts';
 import { findKeyConflict, keyTypeOf, probeMembers } from '../base/tls/member-probe.ts';
-import type { TlsMaterial } from '../base/tls/tls-files.ts';
+import type { TlsMaterial } from '../base/tls/tls-context.ts';
 
 /** Warns if the cipher suites of the members at these peer URLs may rule out the peer port's key. */
 export async function checkPeerKey(

@@ -1,8 +1,8 @@
 import { type KeyObject, X509Certificate } from 'node:crypto';
 import { isIP } from 'node:net';
-import { connect } from 'node:tls';
+import { type ConnectionOptions, connect } from 'node:tls';
 import { lookup } from '../net/lookup.ts';
-import type { TlsMaterial } from './tls-files.ts';
+import { clientOptions, contextOptions, type TlsMaterial } from './tls-context.ts';
 import { isAlert, PROBE_TIMEOUT_MS, targetOf } from './tls-probe.ts';
 
 /* Finds out what an etcd member requires of a certificate. No API reports its TLS flags. */
@@ -36,7 +36,9 @@ export function keyTypeOf(key: KeyObject): KeyType {
 
 /** Requests /version from each URL that uses TLS. */
 export function probeMembers(urls: readonly string[], material: TlsMaterial): Promise<MemberTls[]> {
-  return Promise.all(urls.filter(url => url.startsWith('https:')).map(url => probe(url, material)));
+  return Promise.all(
+    urls.filter(url => url.startsWith('https:')).map(url => probe(url, clientOptions(material))),
+  );
 }
 
 /**
@@ -53,7 +55,9 @@ export async function findKeyConflict(
     const theirs = certificate && keyTypeOf(certificate.publicKey);
     if (protocol !== 'TLSv1.2' || theirs === undefined || theirs === type) return undefined;
     const trials = await Promise.all(
-      DEFAULT_SUITES.map(suite => probe(url, { ...material, ciphers: `ECDHE-${theirs}-${suite}` })),
+      DEFAULT_SUITES.map(suite =>
+        probe(url, { ...contextOptions(material), ciphers: `ECDHE-${theirs}-${suite}` }),
+      ),
     );
     const lacksSuite = trials.some(each => each.outcome === 'rejected' && !each.certificate);
     return lacksSuite ? { url, type: theirs } : undefined;
@@ -61,16 +65,13 @@ export async function findKeyConflict(
   return (await Promise.all(conflicts)).find(conflict => conflict !== undefined);
 }
 
-function probe(
-  url: string,
-  material: TlsMaterial & { readonly ciphers?: string },
-): Promise<MemberTls> {
+function probe(url: string, options: ConnectionOptions): Promise<MemberTls> {
   const { host, port } = targetOf(url);
   const socket = connect({
     host,
     port,
     lookup,
-    ...material,
+    ...options,
     ...(isIP(host) === 0 ? { servername: host } : {}),
     // The request holds no secret, and the response is not read.
     rejectUnauthorized: false,
