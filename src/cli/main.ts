@@ -46,8 +46,7 @@ if (
   process.exit(EXIT_USAGE);
 }
 
-// Users cannot act on deprecation warnings, and gRPC triggers one for an https URL with an IP
-// address.
+// Users cannot act on deprecation warnings.
 process.noDeprecation = true;
 
 const program = new Command('etcd-syncer')

@@ -8,7 +8,9 @@ import * as z from 'zod';
 const urlLike = (form: RegExp, reason: string) =>
   z
     .string()
-    .transform(value => value.replace(/\/$/, ''))
+    .transform(value =>
+      value.replace(/\/$/, '').replace(/^https?:/i, scheme => scheme.toLowerCase()),
+    )
     .pipe(
       z
         .string()

@@ -29,6 +29,8 @@ export interface CertificateOptions {
   readonly uses?: readonly ('serverAuth' | 'clientAuth')[];
   /** Defaults to a new P-256 pair. */
   readonly keys?: KeyPairKeyObjectResult;
+  /** Adds the subject's and the authority's key identifiers. */
+  readonly hasKeyIds?: boolean;
 }
 
 /** An in-memory certificate authority. */
@@ -65,6 +67,7 @@ export class Authority {
       publicKey: keys.publicKey,
       signingKey: (parent === undefined ? keys : parent.#keys).privateKey,
       extensions: [
+        await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
         new x509.BasicConstraintsExtension(true, undefined, true),
         new x509.KeyUsagesExtension(
           x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign,
@@ -86,6 +89,7 @@ export class Authority {
     const { uses = ['serverAuth', 'clientAuth'] } = options;
     const { publicKey, privateKey } =
       options.keys ?? (await newKeyPair('ec', { namedCurve: 'P-256' }));
+    const spki = publicKey.export({ type: 'spki', format: 'der' });
     const certificate = await x509.X509CertificateGenerator.create({
       serialNumber: serial(),
       subject: `CN=${name}`,
@@ -93,11 +97,17 @@ export class Authority {
       notBefore: new Date(Date.now() - 20 * DAY_MS),
       notAfter: new Date(Date.now() + days * DAY_MS),
       signingAlgorithm: ALGORITHM,
-      publicKey: publicKey.export({ type: 'spki', format: 'der' }),
+      publicKey: spki,
       signingKey: this.#keys.privateKey,
       extensions: [
         new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
         new x509.ExtendedKeyUsageExtension(uses.map(use => x509.ExtendedKeyUsage[use])),
+        ...(options.hasKeyIds
+          ? [
+              await x509.SubjectKeyIdentifierExtension.create(spki),
+              await x509.AuthorityKeyIdentifierExtension.create(this.#keys.publicKey),
+            ]
+          : []),
         // An empty list of names is not valid (RFC 5280, 4.2.1.6), and Node.js 24 refuses to read it.
         ...(hosts.length === 0
           ? []

@@ -1,6 +1,7 @@
 import { createServer, type Server, type ServerOptions } from 'node:https';
 import {
   createSecureContext,
+  DEFAULT_CIPHERS,
   type PeerCertificate,
   type SecureContext,
   type SecureContextOptions,
@@ -34,12 +35,14 @@ interface NativeContext {
   setAllowPartialTrustChain(): void;
 }
 
+/** Go and Node.js 20 accept RSA keys from 1024 bits. Node.js 24 defaults to level 2, which does not. */
+const CIPHERS = `@SECLEVEL=1:${DEFAULT_CIPHERS}`;
 const NO_FILES: TlsMaterial = { checkServerIdentity };
 /** Without a shared context, Node.js parses the certificates and the key for each connection. */
 const clientContexts = new WeakMap<TlsMaterial, SecureContext>();
 
 export function contextOptions({ ca, cert, key }: TlsMaterial): SecureContextOptions {
-  return { ca, cert, key, minVersion: 'TLSv1.2' };
+  return { ca, cert, key, minVersion: 'TLSv1.2', ciphers: CIPHERS };
 }
 
 /** The options for an outbound connection. Without a CA file, it trusts the system's CAs. */

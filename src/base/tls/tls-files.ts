@@ -2,7 +2,7 @@ import { createPrivateKey, type KeyObject, X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { errorText, SyncerError } from '../errors/errors.ts';
-import { certificateBlocks } from './pem.ts';
+import { certificateBlocks, withoutBlankLines } from './pem.ts';
 import { contextOptions, type TlsMaterial } from './tls-context.ts';
 import { checkServerIdentity } from './tls-names.ts';
 
@@ -170,7 +170,7 @@ export async function readPem(path: string): Promise<Buffer> {
   }
   const advice = keystoreAdvice(bytes, path);
   if (advice !== undefined) throw filesError(advice);
-  return bytes;
+  return withoutBlankLines(bytes);
 }
 
 /** The magic numbers of JKS and JCEKS. */

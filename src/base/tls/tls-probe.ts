@@ -25,6 +25,8 @@ const REJECTION_WAIT_MS = 500;
 
 /** OpenSSL's reasons (X509_verify_cert_error) for a certificate that has expired or is not valid yet. */
 const EXPIRED = /CERT_HAS_EXPIRED|CERT_NOT_YET_VALID/;
+/** Without a key identifier, OpenSSL tries only one certificate with the issuer's name. Go tries all. */
+const WRONG_ISSUER = /CERT_SIGNATURE_FAILURE|DEPTH_ZERO_SELF_SIGNED_CERT/;
 const NAME_MISMATCH = /ALTNAME_INVALID/;
 /** A TLS alert, by which the other side rejects the handshake (RFC 8446 section 6). */
 const ALERT = /alert/i;
@@ -107,7 +109,7 @@ export async function probeTls(
       const names = result.certificate?.subjectAltName ?? 'no name';
       return new SyncerError('TLS_NAME', `${presented}, which is only valid for ${names}`, details);
     }
-    const text = `${presented}, which ${describeUntrusted(files, material, result.verifyError)}`;
+    const text = `${presented}, which ${describeUntrusted(result.certificate, files, material, result.verifyError)}`;
     return new SyncerError('TLS_UNTRUSTED', text, details);
   }
   if (result.droppedFrom !== undefined && material.cert !== undefined) {
@@ -279,12 +281,17 @@ function describeExpired(
 }
 
 function describeUntrusted(
+  certificate: X509Certificate | undefined,
   { ca, caFlag }: TlsFiles,
   material: TlsMaterial,
   reason: string,
 ): string {
-  if (ca !== undefined && material.ca !== undefined)
-    return `is not trusted by the CAs in ${ca} (${certificatesOf(material.ca, ca).map(subjectOf).join('; ')}) (${reason})`;
+  if (ca !== undefined && material.ca !== undefined) {
+    const authorities = certificatesOf(material.ca, ca);
+    if (WRONG_ISSUER.test(reason) && authorities.some(each => certificate?.verify(each.publicKey)))
+      return `is signed by a CA in ${ca}, but that CA's name is ambiguous (${reason}): reissue the certificate with an authority key identifier, or use the members' own certificates as the CA file`;
+    return `is not trusted by the CAs in ${ca} (${authorities.map(subjectOf).join('; ')}) (${reason})`;
+  }
   const advice = caFlag === undefined ? '' : `: set ${caFlag} to the issuer's certificate`;
   return `is not trusted by any system CA (${reason})${advice}`;
 }

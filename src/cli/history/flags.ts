@@ -68,7 +68,10 @@ export function parseEndpoints(
   from: string,
 ): readonly string[] | undefined {
   if (text === undefined) return undefined;
-  const parsed = list(endpoint).safeParse(text.trim().split(/\s*,\s*/));
+  // As in etcdctl, a trailing comma is ignored, and a missing host means this one.
+  const items = text.replace(/,\s*$/, '').split(',');
+  const urls = items.map(each => each.trim().replace(/^(https?:\/\/)?(?=:\d)/, '$&localhost'));
+  const parsed = list(endpoint).safeParse(urls);
   if (parsed.success) return parsed.data;
   throw new SyncerError('CONFIG_INVALID', `${from} ${parsed.error.issues[0]?.message}`);
 }
