@@ -196,6 +196,17 @@ test('every connection gets its addresses from the resolver', () => {
   ).toEqual(['base/net/dns-exchange.ts', 'storage/log/lock.ts']);
 });
 
+test('every TLS client and server is configured by base/tls/tls-context.ts', () => {
+  const users = files.filter(file =>
+    /\b(connect|request|create\w+)\b[^;]* from 'node:(tls|https|http2)'|\bcredentials\.create/.test(
+      textOf(file),
+    ),
+  );
+  expect(
+    users.filter(file => !importsOf(file, textOf(file)).includes('base/tls/tls-context.ts')),
+  ).toEqual(['base/tls/tls-context.ts']);
+});
+
 test('every etcd client comes from src/clusters', () => {
   const builders = files.filter(file =>
     /(new|extends) Etcd(Client|Connection)\b/.test(textOf(file)),
