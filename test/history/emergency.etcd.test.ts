@@ -91,7 +91,7 @@ longTest("etcdctl's variables apply unless the command has a target", async () =
   expect((await paste(restore, variables)).output).toContain('Wrote restored.db');
 });
 
-longTest('a terminal is asked for the password', async () => {
+longTest('a terminal is asked for the password', { tags: ['script'] }, async () => {
   const undo = `${await lose('prompt')} --endpoints=${address} --source-pki=pki --source-user=root`;
   expect((await paste(undo)).output).toContain('--source-user has no password');
   expect((await paste(`script -qec ${shellQuote(undo)} /dev/null`)).output).toContain('1 restored');
