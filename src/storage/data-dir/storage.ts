@@ -63,8 +63,9 @@ async function completeStorage(
   log: SegmentedLog,
   state: State,
 ): Promise<Storage> {
-  // Entries confirmed by the destination are committed, and may be ahead of what was fsynced
-  // locally.
+  // A reset leaves a gap in the history, so the state must not get ahead of the log.
+  state.writeAheadLog = log;
+  // It is ahead if it was copied from another instance, or written by an older release.
   const { confirmed } = state;
   if (log.base.index <= confirmed.index && !logContains(log, confirmed)) await log.reset(confirmed);
   const snapshots = await PendingSnapshots.open(dataDir.snapshots);

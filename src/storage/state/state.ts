@@ -6,6 +6,7 @@ import type { Change, KeyHead, KeyRecord, LeaseRecord } from '../../base/model/c
 import type { Position, SourceKind } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { undoOnError } from '../../base/util/undo-on-error.ts';
+import type { SegmentedLog } from '../log/segmented-log.ts';
 import { Generations } from './generations.ts';
 import { LiveKeyReader, type TooManyKeys } from './live-key-reader.ts';
 import { countUpTo, OverlayTable } from './overlay-table.ts';
@@ -91,6 +92,8 @@ export class State extends TableReader {
   readonly confirmedReader: TableReader;
   /** Notified when `confirmed` has advanced. */
   readonly confirmedAdvanced = new Condition();
+  /** If set, no entry reaches the store before it is durable in this log. */
+  writeAheadLog: Pick<SegmentedLog, 'durableIndex' | 'sync'> | undefined;
 
   private constructor(
     store: Store,
@@ -228,7 +231,7 @@ export class State extends TableReader {
   /**
    * Confirms the entries up to `index`, writing their changes and `checkpointIndex` to the store
    * atomically. Confirmations that arrive during a write are merged into the next one. Resolves
-   * when the store has the changes. Throws STATE_WRITE on failure.
+   * when the store has the changes. Throws STATE_WRITE or LOG_WRITE on failure.
    */
   confirm(index: number, checkpointIndex: number): Promise<void> {
     const requested = this.#requested;
@@ -412,6 +415,8 @@ export class State extends TableReader {
   }
 
   async #writeConfirmed({ index, checkpointIndex }: Confirmation): Promise<void> {
+    const log = this.writeAheadLog;
+    if (log !== undefined && log.durableIndex < index) await log.sync();
     const count = countUpTo(this.#metas, index, meta => meta.position.index);
     const before = this.#store.meta;
     if (count === 0 && checkpointIndex <= before.checkpointIndex) return;

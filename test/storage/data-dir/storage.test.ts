@@ -41,6 +41,18 @@ test("resets the log to the state's position if their terms differ there", async
   expect(await lastAfterRestart(TERM + 1)).toBe(3);
 });
 
+test('stores an entry in the state only once it is durable in the log', async () => {
+  using folder = new Folder();
+  const storage = await open(folder);
+  const { log, state } = storage;
+  log.append([{ index: 1, term: TERM, type: EntryType.Normal, data: EMPTY_BYTES }]);
+  state.advance({ index: 1, term: TERM }, []);
+  await state.confirm(1, 1);
+  const stored = { log: log.durableIndex, state: state.confirmed.index };
+  await closeStorage(storage);
+  expect(stored).toEqual({ log: 1, state: 1 });
+});
+
 test('locking the data directory removes the incomplete files that a crash left', async () => {
   using folder = new Folder();
   const record = JSON.stringify({ index: 10, term: 2, members: null });
