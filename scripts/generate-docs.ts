@@ -67,7 +67,7 @@ function options(): string {
     ([heading, rows]) =>
       `## ${heading}\n\n| Flag | Environment | Default | Commands | Applies to | Meaning |\n|---|---|---|---|---|---|\n${rows.join('\n')}\n`,
   );
-  return `# Options\n\nGenerated from \`src/config/options.ts\`. [Configuration](../configuration.md) explains flags, variables and the file, and the forms of values. "Applies to" names the [configurations](configurations.md). \`preflight\`, \`config\`, \`resync\` and \`lift\` take the options of \`run\`, and \`log-level\` takes those of \`status\`.\n\n${tables.join('\n')}`;
+  return `# Options\n\nGenerated from \`src/config/options.ts\`. [Configuration](../2-set-up/configuration.md) explains flags, variables and the file, and the forms of values. "Applies to" names the [configurations](configurations.md). \`preflight\`, \`config\`, \`resync\` and \`lift\` take the options of \`run\`, and \`log-level\` takes those of \`status\`.\n\n${tables.join('\n')}`;
 }
 
 function optionRows(option: Option): string[] {
@@ -101,7 +101,7 @@ function metrics(): string {
     const where = describeConfigurations(metric.appliesTo);
     return `| \`${name}\` | ${metric.kind} | ${metric.labels.join(', ')} | ${where} | ${metric.help} |`;
   });
-  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode. A [gateway](../gateway.md) exports only those marked \`gateway\`.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
+  return `# Metrics\n\nGenerated from \`src/base/metric-names.ts\`. The process metrics of prom-client are exported too.\n\nA metric is exported only in the configurations that it applies to: mirror mode with the source \`raft\`, \`watch\` or \`zookeeper\`, and \`replica\` mode. A [gateway](../2-set-up/gateway.md) exports only those marked \`gateway\`.\nPositions, revisions, lag and sizes have no series while they are unknown, as before the source is reached or on a passive instance.\n\n| Name | Kind | Labels | Applies to | Meaning |\n|---|---|---|---|---|\n${rows.join('\n')}\n`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {

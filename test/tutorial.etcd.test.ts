@@ -15,7 +15,7 @@ const END_OF_STEP = '--- end of step ---';
 
 /** Returns the tutorial's commands and their expected output, with its ports replaced by free ones. */
 async function readSteps() {
-  let page = readFileSync(join(import.meta.dirname, '..', 'docs', 'tutorial.md'), 'utf8');
+  let page = readFileSync(join(import.meta.dirname, '..', 'docs/1-learn/tutorial.md'), 'utf8');
   const ports = new Map<string, number>();
   for (const [port] of page.matchAll(/(?<=127\.0\.0\.1:)\d+/g)) ports.set(port, await freePort());
   // The virtual members take the 12 ports after the learner's.

@@ -19,7 +19,7 @@ peer-key-file: /etc/etcd-syncer/tls/peer.key
 dest-key: /etc/etcd-syncer/tls/dest.key
 # Must match the unit's --data-dir, so that `status`, `promote`, `leave` and `auth` find the service's data.
 data-dir: /var/lib/etcd-syncer
-# Keep the source's writes, so that a bad one can be undone. See docs/undo.md.
+# Keep the source's writes, so that a bad one can be undone. See docs/4-recover/undo.md.
 # history-retention: 24h
 # Stay up after a promotion, to save the writes that only the old source has, and to report if it accepts more.
 after-promote: true

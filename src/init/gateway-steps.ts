@@ -38,7 +38,7 @@ export function gatewaySteps(config: Config, facts: Facts, out: string): string[
   ];
   return [
     ...(created.length > 0 ? login : []),
-    `Once etcd-syncer runs, start a gateway. Clients of ${config.listenAddr} then follow the primary (docs/gateway.md):`,
+    `Once etcd-syncer runs, start a gateway. Clients of ${config.listenAddr} then follow the primary (docs/2-set-up/gateway.md):`,
     `  etcd-syncer gateway ${flags.join(' ')}`,
   ];
 }

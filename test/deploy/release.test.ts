@@ -43,7 +43,7 @@ describe('the version', () => {
   });
 
   test.each([
-    'docs/install.md',
+    'docs/2-set-up/install.md',
     'docs/helm.md',
     'deploy/Dockerfile',
     'deploy/kubernetes/README.md',

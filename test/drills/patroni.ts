@@ -54,7 +54,7 @@ const PROMOTION_CASES: readonly PromotionCase[] = [
 ];
 
 /**
- * Resumes only once the leader is listed, as docs/clients.md advises. While the leader's Patroni is
+ * Resumes only once the leader is listed, as docs/2-set-up/clients.md advises. While the leader's Patroni is
  * unresponsive, another member would become a second primary.
  */
 async function resume(cluster: PatroniCluster): Promise<void> {

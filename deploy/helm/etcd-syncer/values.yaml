@@ -49,13 +49,13 @@ switchover:
     enabled: false
     annotations: {}
 
-# Raft source: how long each pod keeps the source's writes for `history`, `undo` and `restore`, such as 24h. See docs/undo.md.
+# Raft source: how long each pod keeps the source's writes for `history`, `undo` and `restore`, such as 24h. See docs/4-recover/undo.md.
 # Adds 512 MiB to the memory limit, for the process that makes bases and for one such command. The history may use another two
 # fifths of `storageGiB` plus four snapshots, and the commands put their temporary files on that volume too.
 historyRetention: ''
 
 # Any other option, by flag name, such as `dest-prefix: copy/`. Overrides what the chart sets. See docs/reference/options.md.
-# The options of a promotion go here too, such as `lease-grace: 180s`. See docs/configuration.md.
+# The options of a promotion go here too, such as `lease-grace: 180s`. See docs/2-set-up/configuration.md.
 config: {}
 
 # Build the image from deploy/Dockerfile, and push it to a registry that your nodes can reach.
@@ -131,7 +131,7 @@ loadBalancer:
   # $(POD_NAME) is expanded here too: `external-dns.alpha.kubernetes.io/hostname: $(POD_NAME).standby.example`.
   annotations: {}
 
-# Gateways give applications one address that follows the primary: NAME-gateway:2379. See docs/gateway.md. They use the endpoints,
+# Gateways give applications one address that follows the primary: NAME-gateway:2379. See docs/2-set-up/gateway.md. They use the endpoints,
 # client certificates, logins, image, placement and storage class from above.
 gateway:
   enabled: false

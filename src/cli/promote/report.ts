@@ -22,7 +22,7 @@ import { describeRestart, NAMED_LIKE_A_LOCK } from '../../server/restarts/types.
 type Row = readonly [name: string, value: string | undefined];
 
 const REPLICATION_ENDED =
-  'replication to the destination has ended; to get a standby again, see docs/failback.md';
+  'replication to the destination has ended; to get a standby again, see docs/4-recover/failback.md';
 
 /**
  * Returns the status to report, flagged if the destination had been promoted before this command.

@@ -1,13 +1,13 @@
 import { readFileSync } from 'node:fs';
 import type { Place } from './application.ts';
 
-const CLIENTS = readFileSync(new URL('../../../docs/clients.md', import.meta.url), 'utf8');
+const CLIENTS = readFileSync(new URL('../../../docs/2-set-up/clients.md', import.meta.url), 'utf8');
 
-/** The first code block in a section of docs/clients.md. */
+/** The first code block in a section of docs/2-set-up/clients.md. */
 export function settingsOf(heading: string): string {
   const section = CLIENTS.split(/^##+ /m).find(text => text.startsWith(`${heading}\n`));
   const block = /^```\w*\n(.*?)\n```$/ms.exec(section ?? '')?.[1];
-  if (block === undefined) throw new Error(`docs/clients.md has no settings for ${heading}`);
+  if (block === undefined) throw new Error(`docs/2-set-up/clients.md has no settings for ${heading}`);
   return block;
 }
 

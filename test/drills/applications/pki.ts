@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
 import { CLIENT_ONLY, type Identity } from '../../kit/etcd-pki.ts';
 
-/** The applications' user and password, as in docs/clients.md. */
+/** The applications' user and password, as in docs/2-set-up/clients.md. */
 export const LOGIN = 'shop:PASSWORD';
 
 /** Folders with `ca.crt`, `client.crt`, `client.key` and `login`, all from one CA. */

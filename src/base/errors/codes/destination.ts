@@ -143,7 +143,7 @@ export const DESTINATION_ERRORS = {
   DEST_PROMOTED: {
     what: 'The destination has been promoted (made the primary by `etcd-syncer promote`), so replication to it has ended.',
     why: 'A failover or switchover took place, or a rehearsal is in progress; the message says when. The promotion record, a key at the destination, blocks replication from then on, even if clients have since moved back to the source.',
-    action: `Run etcd-syncer with --after-promote, so that it watches the old source. To make an etcd source the standby, run \`etcd-syncer failback\`. If \`promote\` was interrupted, first run it again to finish. If clients use the source, do not fail back. To replicate from it again, or to end a rehearsal, run \`etcd-syncer promote --undo\`, which saves and discards what clients wrote to the destination: see docs/rehearsal.md.`,
+    action: `Run etcd-syncer with --after-promote, so that it watches the old source. To make an etcd source the standby, run \`etcd-syncer failback\`. If \`promote\` was interrupted, first run it again to finish. If clients use the source, do not fail back. To replicate from it again, or to end a rehearsal, run \`etcd-syncer promote --undo\`, which saves and discards what clients wrote to the destination: see docs/3-prepare/rehearsal.md.`,
     effect: 'stops',
     effectText:
       'the command exits with code 3. `run --after-promote` stays up and watches the old source',

@@ -7,7 +7,7 @@ export const HISTORY_ERRORS = {
     what: 'There is no snapshot from which the log could be replayed.',
     why: 'Raft entries are requests, so their results depend on the data before them. --history-retention is off or has no base yet, or the backup in --snapshot is too old, too new or of another cluster.',
     action:
-      "Try --from-cluster now, before etcd compacts. If it has, copy each member's `member/wal` folder, because etcd keeps only five files. Then pass the one that reaches back furthest as --from-wal, and as --snapshot the last backup from before the bad write. See docs/undo.md.",
+      "Try --from-cluster now, before etcd compacts. If it has, copy each member's `member/wal` folder, because etcd keeps only five files. Then pass the one that reaches back furthest as --from-wal, and as --snapshot the last backup from before the bad write. See docs/4-recover/undo.md.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },

@@ -5,7 +5,7 @@ const FIX_DISK =
   'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. Replication resumes by itself once a full disk has space. If etcd-syncer has exited, restart it: it resumes where it stopped.';
 
 const REBUILD =
-  'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
+  'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/4-recover/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
 const REBUILD_REPLICA =
   'Check whether the source is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside except for `timelines`, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
 

@@ -54,7 +54,7 @@ export const REPLICA_ERRORS = {
     what: "The standby cluster's membership is not what --mode=replica requires.",
     why: 'With both --standby-peers and --standby-listen-peer-urls, replica mode needs a cluster whose --initial-cluster lists n etcd servers and n + 1 virtual members, which are ports of etcd-syncer. An interrupted `leave --release-standby` leaves too few, until it is repeated. The message says what differs.',
     action:
-      'If the data directory is new and the clusters have changed roles, the options may be swapped: erase nothing, and see "When the old source returns" in docs/failback.md. Otherwise, compare the standby\'s --initial-cluster with --standby-peers and --standby-listen-peer-urls. If one of etcd-syncer\'s options is wrong, correct it. If the standby was created wrongly, recreate it as in "Set up the standby" in docs/replica-mode.md. If it is an existing cluster whose data must stay, use --mode=mirror. Then start etcd-syncer again.',
+      'If the data directory is new and the clusters have changed roles, the options may be swapped: erase nothing, and see "When the old source returns" in docs/4-recover/failback.md. Otherwise, compare the standby\'s --initial-cluster with --standby-peers and --standby-listen-peer-urls. If one of etcd-syncer\'s options is wrong, correct it. If the standby was created wrongly, recreate it as in "Set up the standby" in docs/replica-mode.md. If it is an existing cluster whose data must stay, use --mode=mirror. Then start etcd-syncer again.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -261,7 +261,7 @@ export const REPLICA_ERRORS = {
     what: 'The command was refused because a failback is in progress.',
     why: "The old source is being saved or overwritten, so it does not have the promoted cluster's data yet.",
     action:
-      'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back. If the promoted cluster is lost for good after that, stop etcd-syncer. Then run `etcd-syncer release` at the old source: see "If a failback is interrupted" in docs/failback.md.',
+      'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back. If the promoted cluster is lost for good after that, stop etcd-syncer. Then run `etcd-syncer release` at the old source: see "If a failback is interrupted" in docs/4-recover/failback.md.',
     actionIn: { raft: UNSTARTED_FAILBACK, watch: UNSTARTED_FAILBACK },
     effect: 'reported',
     appliesTo: ['raft', 'watch', 'replica'],

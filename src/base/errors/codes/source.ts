@@ -22,11 +22,11 @@ export const SOURCE_ERRORS = {
     what: 'No member of the source responds.',
     why: 'The source is down, its URLs are wrong, or there is a network or TLS problem.',
     action:
-      "From etcd-syncer's host, run `etcdctl --endpoints=SOURCE endpoint health`. If the source is healthy, run `etcd-syncer preflight` to test the peer URLs and certificates. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/failover.md.",
+      "From etcd-syncer's host, run `etcdctl --endpoints=SOURCE endpoint health`. If the source is healthy, run `etcd-syncer preflight` to test the peer URLs and certificates. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/4-recover/failover.md.",
     actionIn: {
       watch:
-        "From etcd-syncer's host, run `etcdctl --endpoints=SOURCE endpoint health`, and repair what fails. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/failover.md.",
-      zookeeper: `For each server, run ${SRVR}. If none shows \`Mode: leader\`, repair the ensemble. If one does, run \`etcd-syncer preflight\` to test the connections from this host. Leave etcd-syncer running: it reconnects by itself. If the ensemble is lost for good, follow docs/failover.md.`,
+        "From etcd-syncer's host, run `etcdctl --endpoints=SOURCE endpoint health`, and repair what fails. Leave etcd-syncer running: it reconnects by itself. If the source is lost for good, follow docs/4-recover/failover.md.",
+      zookeeper: `For each server, run ${SRVR}. If none shows \`Mode: leader\`, repair the ensemble. If one does, run \`etcd-syncer preflight\` to test the connections from this host. Leave etcd-syncer running: it reconnects by itself. If the ensemble is lost for good, follow docs/4-recover/failover.md.`,
     },
     effect: 'retried',
     appliesTo: APPLIES.always,
