@@ -7,7 +7,8 @@ const CLIENTS = readFileSync(new URL('../../../docs/2-set-up/clients.md', import
 export function settingsOf(heading: string): string {
   const section = CLIENTS.split(/^##+ /m).find(text => text.startsWith(`${heading}\n`));
   const block = /^```\w*\n(.*?)\n```$/ms.exec(section ?? '')?.[1];
-  if (block === undefined) throw new Error(`docs/2-set-up/clients.md has no settings for ${heading}`);
+  if (block === undefined)
+    throw new Error(`docs/2-set-up/clients.md has no settings for ${heading}`);
   return block;
 }
 
