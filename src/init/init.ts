@@ -27,6 +27,7 @@ import { exists, NewFiles, refuseExisting } from './new-files.ts';
 import { keyTypeFor, preparePeerIdentity } from './peer-identity.ts';
 import { type Plan, peerUrlsOf, plan } from './plan.ts';
 import { type InitFlags, readGiven, type Settings, SIDES } from './request.ts';
+import { isUntouchedSample } from './sample.ts';
 import { DROP_IN, shareWithService } from './service.ts';
 import { listPeerUrls, surveyDestination, surveySource } from './survey.ts';
 
@@ -63,7 +64,7 @@ export type Outcome =
 /** One attempt to write the configuration. After MissingInput, it can be repeated with the answer. */
 export async function initialize(options: InitOptions): Promise<Outcome> {
   const { out, flags, environment } = options;
-  refuseExisting(out);
+  if (!isUntouchedSample(out)) refuseExisting(out);
   using files = new NewFiles();
   const { settings, passwords } = readGiven(flags, environment);
   let given = settings;
@@ -94,6 +95,7 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   const chosen = await findWorkingPlan(facts, options);
   const all = chosenSettings(chosen);
   options.validate(loadSettings(all, environment));
+  if (isUntouchedSample(out)) files.setAside(out);
   files.write(out, configText(chosen.choices));
   const hasDropIn =
     isServiceConfig(out) &&

@@ -1,3 +1,4 @@
+import { randomUUID } from 'node:crypto';
 import {
   closeSync,
   fsyncSync,
@@ -5,6 +6,7 @@ import {
   mkdirSync,
   openSync,
   readFileSync,
+  renameSync,
   rmdirSync,
   rmSync,
   writeFileSync,
@@ -17,6 +19,7 @@ import { syncDirectorySync } from '../base/util/files.ts';
 export class NewFiles {
   /** Each folder comes before its contents. */
   #created: { readonly path: string; readonly isFolder: boolean }[] = [];
+  readonly #setAside: { readonly path: string; readonly backup: string }[] = [];
 
   /** Accepts a file that already has this text, as after an earlier run. Throws CONFIG_FILE. */
   write(path: string, text: string): void {
@@ -27,8 +30,19 @@ export class NewFiles {
       this.#create(path, text);
     } catch (error) {
       if (error instanceof SyncerError) throw error;
-      throw new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
+      throw fileError(path, error);
     }
+  }
+
+  /** Makes way for a new file. Disposal puts the old one back, unless the new one was kept. */
+  setAside(path: string): void {
+    const backup = `${path}.${randomUUID()}`;
+    try {
+      renameSync(path, backup);
+    } catch (error) {
+      throw fileError(path, error);
+    }
+    this.#setAside.push({ path, backup });
   }
 
   /** Keeps the given files with their folders, or else everything. */
@@ -62,6 +76,10 @@ export class NewFiles {
   [Symbol.dispose](): void {
     for (const { path, isFolder } of this.#created.toReversed())
       (isFolder ? rmdirSync : rmSync)(path);
+    for (const { path, backup } of this.#setAside) {
+      if (exists(path)) rmSync(backup);
+      else renameSync(backup, path);
+    }
   }
 }
 
@@ -70,8 +88,12 @@ export function exists(path: string): boolean {
   try {
     return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
   } catch (error) {
-    throw new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
+    throw fileError(path, error);
   }
+}
+
+export function fileError(path: string, error: unknown): SyncerError {
+  return new SyncerError('CONFIG_FILE', `${path}: ${errorText(error)}`, {}, { cause: error });
 }
 
 export function refuseExisting(path: string): void {
