@@ -44,7 +44,7 @@ export function readSecretFile(path: string, code: ErrorCode): string {
 export function isWorldReadable(path: string): boolean {
   const stats = statSync(path, { throwIfNoEntry: false });
   if (stats?.isFile() !== true || (stats.mode & OTHERS_READ) === 0) return false;
-  for (let dir = dirname(realpathSync(path)); ; dir = dirname(dir)) {
+  for (let dir = dirname(realpathSync.native(path)); ; dir = dirname(dir)) {
     if ((statSync(dir).mode & OTHERS_SEARCH) === 0) return false;
     if (dir === dirname(dir)) return true;
   }
