@@ -3,6 +3,7 @@ import type { KeyFilter } from '../base/model/key-filter.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
+import { etcdserverpb as pb } from '../etcd/wire/generated/rpc.js';
 
 /* Recognizes a cluster that holds Kubernetes' data. */
 
@@ -13,11 +14,20 @@ export const DEFAULT_NAMESPACE_KEY = `${KUBERNETES_PREFIX}namespaces/default` as
 export const COMPACTOR_KEY = 'compact_rev_key' as ByteString;
 /** Each of these exists only in Kubernetes' data. */
 export const KUBERNETES_KEYS = [COMPACTOR_KEY, DEFAULT_NAMESPACE_KEY];
+const ENCRYPTED = 'k8s:enc:' as ByteString;
 /** They begin built-in and encrypted objects, whatever the API server's --etcd-prefix. */
-const MAGICS = ['k8s\0', 'k8s:enc:'];
+const MAGICS = ['k8s\0', ENCRYPTED];
 /** Custom resources and their definitions are JSON or self-described CBOR, which others use too. */
 const CUSTOM_RESOURCE = /^\{.*"apiVersion":"|^\xd9\xd9\xf7/;
 const HEAD_BYTES = 256;
+/** Secrets stay unencrypted until they are rewritten, so one alone says little. */
+const SAMPLED_SECRETS = 32;
+/** The last is OpenShift's. */
+const SECRET_PREFIXES = [
+  '/registry/secrets/',
+  '/registry/secrets/kube-system/',
+  '/kubernetes.io/secrets/',
+] as ByteString[];
 
 /** The prefix alone proves nothing, because service registries use it too. */
 export function isKubernetesObject(key: ByteString, value: Uint8Array): boolean {
@@ -45,4 +55,26 @@ export async function hasKubernetesKeys(
     if (isKubernetesObject(key, first.value ?? EMPTY_BYTES)) return true;
   }
   return false;
+}
+
+/** Examines the first few secrets. etcd compares their values itself, so none leaves the cluster. */
+export async function hasEncryptedSecrets(client: EtcdClient): Promise<boolean> {
+  const sample = { limit: SAMPLED_SECRETS, keys_only: true, serializable: true };
+  for (const prefix of SECRET_PREFIXES) {
+    const found = await unlessDenied(client.range({ ...keysUnder(prefix), ...sample }));
+    const answers = (found?.kvs ?? []).map(({ key }) => isEncrypted(client, key ?? EMPTY_BYTES));
+    if ((await Promise.all(answers)).includes(true)) return true;
+  }
+  return false;
+}
+
+/** A transaction with only comparisons adds no raft entry. */
+async function isEncrypted(client: EtcdClient, key: Uint8Array): Promise<boolean> {
+  const { key: lowest, range_end: highest } = keysUnder(ENCRYPTED);
+  const { CompareResult, CompareTarget } = pb.Compare;
+  const compare = [
+    { key, target: CompareTarget.VALUE, result: CompareResult.GREATER, value: lowest },
+    { key, target: CompareTarget.VALUE, result: CompareResult.LESS, value: highest },
+  ];
+  return (await client.txnOf({ compare })).succeeded;
 }

@@ -1,4 +1,4 @@
-import { ETCDCTL_VARIABLES, passwordVariable } from './load.ts';
+import { ETCDCTL_VARIABLES, passwordVariable, type Side } from './load.ts';
 import type { Config } from './options.ts';
 
 /* How etcdctl reads its endpoints and variables. */
@@ -19,8 +19,11 @@ export type Credentials = Partial<
 >;
 
 /** As in etcdctl, certificates imply TLS for an endpoint without a scheme. */
-export function impliesTls({ sourceCacert, sourceCert }: Credentials): boolean {
-  return (sourceCacert ?? sourceCert) !== undefined;
+export function impliesTls(
+  files: Partial<Pick<Config, `${Side}Cacert` | `${Side}Cert`>>,
+  side: Side = 'source',
+): boolean {
+  return (files[`${side}Cacert`] ?? files[`${side}Cert`]) !== undefined;
 }
 
 export function withScheme(endpoint: string, usesTls: boolean): string {

@@ -41,8 +41,8 @@ export function plan(facts: Facts): Plan {
   const isReplica = configuration === 'replica';
   const costs = isReplica ? [] : mirrorCosts(facts.source);
   const reason = costs.length === 0 ? why : `${why} The cost at a failover: ${costs.join('; ')}.`;
-  if (!isReplica) refuseForeignKeys(facts);
   const hasLearner = configuration !== 'watch';
+  if (!isReplica) refuseForeignKeys(facts, hasLearner);
   const settings = {
     source: hasLearner ? 'raft' : 'watch',
     mode: isReplica ? 'replica' : 'mirror',
@@ -117,11 +117,13 @@ function refuseWrongPair({ source, dest, config }: Facts): void {
   }
 }
 
-function refuseForeignKeys({ source, dest, config }: Facts): void {
+function refuseForeignKeys({ source, dest, config }: Facts, hasLearner: boolean): void {
   if (dest.foreignKeys === undefined || config.onNonempty !== 'refuse') return;
-  const replica = source.contents?.isKubernetes
-    ? ', or --mode=replica to replace the whole cluster'
-    : '';
+  const isManaged = [source, dest].some(({ contents }) => contents?.manager !== undefined);
+  const replica =
+    source.contents?.isKubernetes && hasLearner && !isManaged
+      ? ', or --mode=replica to replace the whole cluster'
+      : '';
   const text = `${dest.foreignKeys}: ${SWAPPED}. Then add --on-nonempty=merge to keep those keys, or --on-nonempty=prune to delete them${replica}`;
   throw new SyncerError('DEST_NOT_EMPTY', text);
 }

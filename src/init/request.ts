@@ -1,11 +1,12 @@
 import { resolve } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
-import { ETCDCTL_VARIABLES, type GivenFlags, loadSettings, type Side } from '../config/load.ts';
+import { impliesTls, inheritCredentials, withScheme } from '../config/etcdctl.ts';
+import { type GivenFlags, loadSettings, type Side } from '../config/load.ts';
 import { environmentName, type OptionName } from '../config/options.ts';
 import { DataDir } from '../storage/data-dir/data-dir.ts';
 
 export const SIDES = ['source', 'dest'] as const;
-export const SIDE_NAMES = { source: 'source', dest: 'destination' } as const;
+export const SIDE_NAMES = { source: 'primary', dest: 'standby' } as const;
 
 /** Options in the form that the configuration file has. */
 export type Settings = Readonly<Partial<Record<OptionName, string | readonly string[] | boolean>>>;
@@ -24,7 +25,7 @@ export interface InitFlags extends GivenFlags {
 export interface Question {
   readonly answers: keyof InitFlags;
   readonly text: string;
-  readonly kind: 'text' | 'secret' | 'yes-no';
+  readonly kind: 'text' | 'endpoints' | 'secret' | 'yes-no';
 }
 
 /** Something that only the operator knows. The message names the flag, for use without a terminal. */
@@ -66,7 +67,7 @@ export interface Given {
 /** Collects the flags, etcd-syncer's variables and, for the source, etcdctl's. Throws MissingInput. */
 export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Given {
   const settings: Partial<Record<OptionName, string | readonly string[] | boolean>> = {};
-  const loaded = loadSettings(flags, withEtcdctl(flags, environment));
+  const loaded = loadSettings(withEtcdctl(flags, environment), environment);
   if (loaded.config.source === 'zookeeper') {
     const text = 'init supports only etcd sources: for ZooKeeper, see docs/zookeeper.md';
     throw new SyncerError('CONFIG_INVALID', text);
@@ -81,33 +82,27 @@ export function readGiven(flags: InitFlags, environment: NodeJS.ProcessEnv): Giv
   for (const side of SIDES) {
     const endpoints = loaded.config[`${side}Endpoints`];
     if (endpoints.length === 0) throw missingEndpoints(side);
-    // As in etcdctl, certificates imply TLS.
-    const files = flags[`${side}Pki`] ?? settings[`${side}Cacert`] ?? settings[`${side}Cert`];
-    const scheme = files === undefined ? 'http://' : 'https://';
-    settings[`${side}Endpoints`] = endpoints.map(url => (url.includes('://') ? url : scheme + url));
+    const usesTls = flags[`${side}Pki`] !== undefined || impliesTls(loaded.config, side);
+    settings[`${side}Endpoints`] = endpoints.map(endpoint => withScheme(endpoint, usesTls));
     const login = loaded.config[`${side}User`];
     if (login === undefined) continue;
     const [user = '', ...rest] = login.split(':');
     settings[`${side}User`] = user;
     const variable = environmentName(`${side}-password`);
     if (rest.length === 0 && settings[`${side}PasswordFile`]) continue;
-    const inherited = side === 'source' ? environment.ETCDCTL_PASSWORD : undefined;
-    const password =
-      rest.join(':') || environment[variable] || flags[`${side}Password`] || inherited;
+    const password = rest.join(':') || environment[variable] || flags[`${side}Password`];
     if (!password) throw missingPassword(side, user, variable);
     passwords[side] = password;
   }
   return { settings, passwords };
 }
 
-/** Adds etcdctl's variables under etcd-syncer's names. --source-pki replaces etcdctl's files. */
-function withEtcdctl(flags: InitFlags, environment: NodeJS.ProcessEnv): NodeJS.ProcessEnv {
-  const result = { ...environment };
-  for (const variable of Object.values(ETCDCTL_VARIABLES)) {
-    if (flags.sourcePki !== undefined && /CERT|KEY/.test(variable)) continue;
-    result[variable.replace('ETCDCTL_', environmentName('source-'))] ||= environment[variable];
-  }
-  return result;
+/** Fills the source's unset options from etcdctl's variables. --source-pki replaces etcdctl's files. */
+function withEtcdctl(flags: InitFlags, environment: NodeJS.ProcessEnv): InitFlags {
+  const { config } = loadSettings(flags, environment);
+  const { added } = inheritCredentials(config, environment, flags.sourcePki !== undefined);
+  const sourceEndpoints = config.sourceEndpoints.length === 0 && environment.ETCDCTL_ENDPOINTS;
+  return { ...flags, ...added, ...(sourceEndpoints && { sourceEndpoints }) };
 }
 
 function missingEndpoints(side: Side): MissingInput {
@@ -116,7 +111,7 @@ function missingEndpoints(side: Side): MissingInput {
   return new MissingInput(problem, `set --${side}-endpoints to a client URL of ${cluster}`, {
     answers: `${side}Endpoints`,
     text: `Client URL of ${cluster}:`,
-    kind: 'text',
+    kind: 'endpoints',
   });
 }
 

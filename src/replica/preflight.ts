@@ -12,6 +12,7 @@ import { checkInbound } from '../learner/preflight/inbound.ts';
 import { raftPreflight } from '../learner/preflight/preflight.ts';
 import { describeSource } from '../learner/preflight/source.ts';
 import { checkServerCertificates } from '../preflight/certificate-expiry.ts';
+import { checkClients } from '../preflight/clients.ts';
 import { hostPreflight } from '../preflight/host.ts';
 import { checkMembers } from '../preflight/members.ts';
 import { checkOneCluster } from '../preflight/one-cluster.ts';
@@ -84,6 +85,7 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   yield* await checkOneCluster('source', options);
   yield* await checkOneCluster('dest', options);
   if (options.isStandalone) yield* await checkSkipCompaction(options);
+  if (options.isStandalone && identity !== undefined) yield* await checkClients(options);
   // If `run` is resuming a promotion, skip the standby checks, since some virtual members may have
   // been removed already.
   const isPromoting =

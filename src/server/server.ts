@@ -274,7 +274,8 @@ export class Server<M extends Mode = Mode> {
 
   get #promotion(): Status['promotion'] {
     const { status, current } = this.#context.promotions;
-    return status && current && withRestarts(status, current, this.#clients.clients);
+    const isWatch = this.#context.config.source === 'watch';
+    return status && current && withRestarts(status, current, this.#clients.clients, isWatch);
   }
 
   get #failover(): FailoverStatus {

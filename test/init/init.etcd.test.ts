@@ -34,6 +34,7 @@ const programs =
 const KUBERNETES_KEY = '/registry/namespaces/default';
 const PASSWORD = 'correct: horse';
 const PKI = ['--source-pki=primary', '--dest-pki=standby'];
+const SEPARATE_CAS = expect.stringMatching(/TLS_CLIENTS_REJECTED.*not trusted by.*refuses/);
 
 type Extra = Partial<ClusterOptions>;
 
@@ -124,6 +125,7 @@ describe.each([
     const result = await site.init();
     expect(await Promise.all([site.source, site.dest].map(stateOf))).toEqual(before);
     expect(result.output).not.toContain('WARNING');
+    expect(result.output.includes('pki/sa.*')).toBe(key === KUBERNETES_KEY);
     expect(result.output).toMatch(/--data-dir needs 9\.0 GiB.*\n.* fits into --log-max-size/);
     expect(site.written()).toMatchObject({ mode, 'history-retention': '24h' });
     await site.expectReplication(result);
@@ -135,7 +137,7 @@ describe.each([
       const site = await setUp({ hasPki: true });
       await site.source.etcdctl(['put', key, 'value']);
       const result = await site.init(...PKI, '--issue-certificates');
-      expect(result.output).not.toContain('WARNING');
+      expect(result.output.match(/^WARNING.*/gm)).toEqual([SEPARATE_CAS]);
       expect(site.written()).toMatchObject({ mode });
       expect(site.text()).not.toMatch(/\/(primary|standby)\//);
       expect(await site.exec(['preflight', '--config=etcd-syncer.yaml'])).toMatchObject({
@@ -224,7 +226,7 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
   test('get their key type and common name, and a renewal needs no restart', async () => {
     const site = await setUpStrict([...RSA_ONLY, ALLOWED_CN]);
     const result = await site.init(...ISSUE);
-    expect(result.output).not.toContain('WARNING');
+    expect(result.output.match(/^WARNING.*/gm)).toEqual([SEPARATE_CAS]);
     const written = site.written();
     const options = ['source-cert', 'dest-cert', 'peer-cert-file', 'standby-peer-cert-file'];
     expect(options.map(name => read(written[name]).subject)).toEqual([

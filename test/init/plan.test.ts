@@ -108,8 +108,9 @@ test.each<[number, Settings, string | undefined]>([
   expect(fileOf({ given, source })['log-max-size']).toBe(expected);
 });
 
+const MANAGED = { contents: { ...KUBERNETES.contents, manager: 'k3s' } };
+
 describe('the source and the mode', () => {
-  const managed = { contents: { ...KUBERNETES.contents, manager: 'k3s' } };
   const local = { members: [{ peerUrls: ['http://localhost:2380'], clientUrls: [] }] };
   const k8s = (rest: Case): Case => ({ source: KUBERNETES, ...rest });
 
@@ -121,7 +122,7 @@ describe('the source and the mode', () => {
       'raft',
       'replica',
     ],
-    ['source is managed by k3s', { source: managed }, 'watch', 'mirror'],
+    ['source is managed by k3s', { source: MANAGED }, 'watch', 'mirror'],
     ['on another host', { source: local }, 'watch', 'mirror'],
     ['as requested', k8s({ given: { mode: 'mirror' } }), 'raft', 'mirror'],
     ['as requested', k8s({ given: { source: 'watch' } }), 'watch', 'mirror'],
@@ -129,7 +130,7 @@ describe('the source and the mode', () => {
     ['select or rename', k8s({ given: { prefix: ['/registry/'] } }), 'raft', 'mirror'],
     ['all users', k8s({ given: { auth: 'skip' } }), 'raft', 'mirror'],
     ['never written to', k8s({ dest: { contents: USED } }), 'raft', 'mirror'],
-    ['destination is managed', k8s({ dest: managed }), 'raft', 'mirror'],
+    ['destination is managed', k8s({ dest: MANAGED }), 'raft', 'mirror'],
     ['loopback', k8s({ dest: local }), 'raft', 'mirror'],
     ['only one cluster has TLS', k8s({ dest: membersAt(1, 1, 'https') }), 'raft', 'mirror'],
     [
@@ -162,6 +163,8 @@ test.each<[RegExp, Case]>([
   ],
   [/swapped.*--on-nonempty=merge/, { dest: OCCUPIED }],
   [/--mode=replica to replace/, { source: KUBERNETES, dest: OCCUPIED }],
+  [/to delete them$/, { source: MANAGED, dest: OCCUPIED }],
+  [/to delete them$/, { source: KUBERNETES, dest: { ...OCCUPIED, ...MANAGED } }],
   [/app lacks the root role/, { source: { contents: undefined }, given: { sourceUser: 'app' } }],
   [/set --dest-user/, { source: { hasAuth: true } }],
   [/set --source-pki/, { source: membersAt(0, 1, 'https') }],

@@ -96,6 +96,16 @@ describe('missing input', () => {
     expect(screen.text).not.toContain('hunter2');
   });
 
+  test.each([
+    ['10.0.0.1', ['http://10.0.0.1:2379']],
+    ['http://a/, c:4001', ['http://a:2379', 'http://c:4001']],
+    ['fd00::1 [fd00::2]', ['http://[fd00::1]:2379', 'http://[fd00::2]:2379']],
+    ['https://a', ['https://a']],
+  ])('may be an address without a port: %s', async (typed, sourceEndpoints) => {
+    const { settings } = await converse({}, [`${typed}\r`, 'b\r']).result;
+    expect(settings).toEqual({ ...ENDPOINTS, sourceEndpoints });
+  });
+
   test('names its flag without a terminal, or after an empty answer', async () => {
     await expect(converse({}, [], false).result).rejects.toThrow('set --source-endpoints');
     await expect(converse({}, ['\r']).result).rejects.toThrow('set --source-endpoints');

@@ -1,7 +1,10 @@
+import { isIPv6 } from 'node:net';
 import { printable } from '../../base/util/printable.ts';
 import { type InitFlags, MissingInput, type Question } from '../../init/request.ts';
 import type { Terminal } from '../terminal/confirm.ts';
 import { readLine } from '../terminal/read-line.ts';
+
+const CLIENT_PORT = 2379;
 
 /**
  * Repeats `attempt` with the answer to each question that it raises. Without a terminal, the error
@@ -29,5 +32,16 @@ async function ask(question: Question, terminal: Terminal): Promise<string | boo
   const text = question.text.split('\n').map(printable).join('\n');
   if (question.kind === 'secret') return await readLine(`${text} `, terminal, false);
   if (question.kind === 'text') return (await readLine(`${text} `, terminal, true)).trim();
+  if (question.kind === 'endpoints') {
+    const typed = await readLine(`${text} `, terminal, true);
+    return (typed.match(/[^\s,]+/g) ?? []).map(withClientPort).join();
+  }
   return /^y(es)?$/i.test((await readLine(`${text} [y/N] `, terminal, true)).trim());
+}
+
+/** An https URL without a port means 443, as it does in the flags. */
+function withClientPort(endpoint: string): string {
+  if (isIPv6(endpoint)) return `[${endpoint}]:${CLIENT_PORT}`;
+  if (/^https:\/\/|:\d+\/?$/.test(endpoint)) return endpoint;
+  return `${endpoint.replace(/\/$/, '')}:${CLIENT_PORT}`;
 }

@@ -17,14 +17,23 @@ interface Client {
 /**
  * Tries each cluster's files at the members of both, with handshakes only. It ends within seconds,
  * also if a site is lost. Throws TLS_FILES.
+ *
+ * @param tried the files to try instead of each cluster's
  */
-export async function observeMembers(clusters: readonly ClusterAccess[]): Promise<MemberTls[]> {
-  const clients = await Promise.all(
-    clusters.map(async cluster => ({ ...cluster, material: await loadTlsFiles(cluster.files) })),
-  );
-  return Promise.all(
-    clients.flatMap(own => own.endpoints.map(url => observeMember(url, own, clients))),
-  );
+export async function observeMembers(
+  clusters: readonly ClusterAccess[],
+  tried: readonly TlsFiles[] = clusters.map(({ files }) => files),
+): Promise<MemberTls[]> {
+  const clients = await Promise.all(tried.map(loadClient));
+  const observed = clusters.map(async ({ endpoints, files }) => {
+    const own = await loadClient(files);
+    return Promise.all(endpoints.map(url => observeMember(url, own, clients)));
+  });
+  return (await Promise.all(observed)).flat();
+}
+
+async function loadClient(files: TlsFiles): Promise<Client> {
+  return { files, material: await loadTlsFiles(files) };
 }
 
 async function observeMember(
@@ -51,11 +60,14 @@ async function observeMember(
       await tryHandshake(url, verifying)
     ).trustsServer;
   }
+  const clientAuthorities = await fetchClientAuthorities(url, own.material);
   return {
     url,
     altNames: certificate.subjectAltName ?? '',
-    acceptsAnonymous: (await tryHandshake(url, anonymous)).acceptsClient,
-    clientAuthorities: await fetchClientAuthorities(url, own.material),
+    // etcd asks for a certificate only if it requires one, and would log the rejected handshake.
+    acceptsAnonymous:
+      clientAuthorities === undefined && (await tryHandshake(url, anonymous)).acceptsClient,
+    clientAuthorities,
     accepts,
     isTrustedBy,
   };

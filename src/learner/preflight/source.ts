@@ -43,7 +43,7 @@ export async function describeSource(
 export async function checkManager(client: EtcdClient | undefined): Promise<readonly Finding[]> {
   const manager = client && (await detectManager(client));
   if (manager === undefined) return [];
-  const text = `the source appears to be managed by ${manager}: replication would stop. Use --source=watch, which needs no learner`;
+  const text = `the source appears to be managed by ${manager}: replication would stop. Use --source=watch with --mode=mirror, which needs no learner`;
   return [warning('source managed by', 'SEAT_PROMOTED', text)];
 }
 

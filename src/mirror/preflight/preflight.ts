@@ -7,6 +7,7 @@ import { tlsFilesOf } from '../../config/load.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { checkServerCertificates } from '../../preflight/certificate-expiry.ts';
+import { checkClients } from '../../preflight/clients.ts';
 import { hostPreflight } from '../../preflight/host.ts';
 import { checkMembers } from '../../preflight/members.ts';
 import { checkOneCluster } from '../../preflight/one-cluster.ts';
@@ -43,6 +44,7 @@ export async function* mirrorPreflight(
   if (config.source !== 'zookeeper') yield* await checkOneCluster('source', options);
   yield* await checkOneCluster('dest', options);
   if (options.isStandalone) yield* await checkSkipCompaction(options);
+  if (options.isStandalone && identity !== undefined) yield* await checkClients(options);
   const hasSourceEndpoints = config.sourceEndpoints.length > 0;
   const source = hasSourceEndpoints ? await sourceCluster(options).connect() : undefined;
   const destination = await destinationCluster(options).connect();

@@ -1,6 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import * as z from 'zod';
 import type { ByteString } from '../../base/model/bytes.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
+import { probeClientTrust } from '../../clusters/certificates/client-trust.ts';
+import type { Rejection } from '../../clusters/certificates/rejection.ts';
 import { APPLICATIONS } from '../../clusters/clients/leased-keys.ts';
 import { surveyClients, surveyMirroredClients } from '../../clusters/clients/survey.ts';
 import { readTokenKind, TOKEN_KINDS } from '../../clusters/clients/tokens.ts';
@@ -35,6 +38,8 @@ const MS_PER_REQUEST = 100;
 const KEY_SEARCH_REQUESTS = 200;
 /** A survey makes a bounded number of requests. */
 const TIMEOUT_MS = 60_000;
+/** The test takes several handshakes per member, so clusters that agree are not tested with every survey. */
+const TRUST_INTERVAL_MS = 900_000;
 
 const GROUPS = z.array(
   z.object({ prefix: z.string().transform(text => text as ByteString), count: z.number() }),
@@ -48,6 +53,7 @@ const KNOWN = z.object({
     isKubernetes: z.boolean(),
     isPartial: z.boolean(),
     tokenKind: z.enum(TOKEN_KINDS),
+    rejection: z.object({ reason: z.string(), remedy: z.string() }).optional(),
   }),
   revisionGap: z.number().or(z.literal('high')),
   keys: z.number(),
@@ -115,6 +121,7 @@ export class ClientWatch {
   #stage: string | undefined;
   #dueMs = 0;
   #surveys = 0;
+  #trustDueMs = 0;
 
   constructor(context: Context, service: Service) {
     this.#config = context.config;
@@ -171,7 +178,7 @@ export class ClientWatch {
     const status = this.#service.status();
     if (stageOf(status) !== this.#stage) {
       this.#poller.disconnect();
-      [this.#stage, this.#dueMs, this.#surveys] = [stageOf(status), 0, 0];
+      [this.#stage, this.#dueMs, this.#surveys, this.#trustDueMs] = [stageOf(status), 0, 0, 0];
     }
     if (this.#stage === undefined || performance.now() < this.#dueMs) return;
     const revisionGap = this.#gapIn(status);
@@ -181,10 +188,22 @@ export class ClientWatch {
     this.#dueMs = performance.now() + surveyDelayMs(this.#surveys, survey?.requests ?? 0);
     this.#surveys += 1;
     const { clients, keys } = survey ?? this.#known ?? { clients: UNEXAMINED, keys: 0 };
-    const known = { clients, revisionGap, keys };
+    const rejection = await this.#findRejection(signal);
+    const known = { clients: { ...clients, rejection }, revisionGap, keys };
     if (signal.aborted || isDeepStrictEqual(known, this.#known)) return;
     await this.#file.save(known);
     this.#known = known;
+  }
+
+  /** Keeps the last result while a cluster does not answer, because a failover needs it then. */
+  async #findRejection(signal: AbortSignal): Promise<Rejection | undefined> {
+    if (signal.aborted || performance.now() < this.#trustDueMs) return this.clients.rejection;
+    const probe = this.#service.currentConfig().then(probeClientTrust);
+    const trust = await orAborted(probe, signal).catch(this.#poller.logFailure);
+    if (trust === undefined || trust === 'unknown') return this.clients.rejection;
+    if (typeof trust === 'object') return trust;
+    this.#trustDueMs = performance.now() + TRUST_INTERVAL_MS;
+    return undefined;
   }
 
   /** A prediction needs a survey, and a standby that this instance can promote. */

@@ -29,7 +29,7 @@ export interface Known {
  * @param skipEffect for the outage so far
  */
 export function predictRestarts(
-  { mode, tokens }: Pick<Status, 'mode' | 'tokens'>,
+  { mode, tokens, source }: Partial<Pick<Status, 'mode' | 'tokens' | 'source'>>,
   known: Known,
   request: PromotionRequest,
   margin: number,
@@ -38,7 +38,8 @@ export function predictRestarts(
   const { clients } = known;
   const revisions = skipEffect === 'falls-short' ? 'low' : predictRevisions(known, request, margin);
   const mirror = mode === 'replica' ? undefined : { revisions, tokens };
-  return findRestarts({ clients, request, isFailover: true, isDone: false, mirror, skipEffect });
+  const facts = { clients, request, mirror, skipEffect, isWatch: source?.kind === 'watch' };
+  return findRestarts({ ...facts, isFailover: true, isDone: false });
 }
 
 /** Returns how many revisions a mirror's failover would add for writes that never arrived. */
@@ -81,6 +82,7 @@ export function withRestarts(
   status: PromotionStatus,
   promotion: Pick<Promotion, 'request' | 'keepsHistory' | 'resumedGrace' | 'mirror' | 'skipEffect'>,
   clients: Clients,
+  isWatch = false,
 ): PromotionStatus {
   const { mirror, keepsHistory, resumedGrace, skipEffect } = promotion;
   const wasFinished = status.promoted_before && resumedGrace === undefined;
@@ -92,7 +94,7 @@ export function withRestarts(
   const isFailover = request.acceptLoss && status.complete !== true;
   return {
     ...status,
-    restarts: findRestarts({ clients, request, isFailover, isDone, mirror, skipEffect }),
+    restarts: findRestarts({ clients, request, isFailover, isDone, mirror, skipEffect, isWatch }),
     grace_warnings: findGraceWarnings(clients, request, mirror?.lockKey),
   };
 }

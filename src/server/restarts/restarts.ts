@@ -1,5 +1,6 @@
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { formatCount, formatSeconds } from '../../base/util/units.ts';
+import type { Rejection } from '../../clusters/certificates/rejection.ts';
 import type { Application } from '../../clusters/clients/leased-keys.ts';
 import type { ClientSurvey } from '../../clusters/clients/survey.ts';
 import {
@@ -30,6 +31,8 @@ const SETTINGS: Readonly<Record<Application, string>> = {
 
 export interface Clients extends ClientSurvey {
   readonly tokenKind: TokenKind;
+  /** Why their TLS settings would not work at the standby. */
+  readonly rejection?: Rejection | undefined;
 }
 
 export interface RestartFacts {
@@ -42,10 +45,22 @@ export interface RestartFacts {
   /** undefined in replica mode. */
   readonly mirror: MirrorOutcome | undefined;
   readonly skipEffect?: SkipEffect | undefined;
+  /** A watch serves where no learner can join, as under k3s, so replica mode is no remedy. */
+  readonly isWatch?: boolean;
 }
 
 export function findRestarts(facts: RestartFacts): readonly Restart[] {
-  const rules = [proxies, watchers, revisions, tokens, locks, registrations, discovery, unexamined];
+  const rules = [
+    certificates,
+    proxies,
+    watchers,
+    revisions,
+    tokens,
+    locks,
+    registrations,
+    discovery,
+    unexamined,
+  ];
   const found = rules.flatMap(rule => rule(facts) ?? []);
   return facts.isDone ? found.map(({ remedy: _remedy, ...restart }) => restart) : found;
 }
@@ -61,6 +76,12 @@ export function findLateRestarts(tokens: TokenStatus | undefined): readonly Rest
 /** True if a promotion can be expected to make this many requests within --bump-limit. */
 export function fitsBumpLimit(requests: number, { bumpLimit }: PromotionRequest): boolean {
   return requests <= Math.max(SMALL_INDEX_GAP, bumpLimit * ASSUMED_RATE);
+}
+
+function certificates({ clients: { rejection } }: RestartFacts): Restart | undefined {
+  if (rejection === undefined) return undefined;
+  const clients = 'clients that move to the standby, with new TLS settings';
+  return { kind: 'certificates', code: 'TLS_CLIENTS_REJECTED', clients, ...rejection };
 }
 
 function proxies(facts: RestartFacts): Restart | undefined {
@@ -86,6 +107,7 @@ function watchers({
   isFailover,
   mirror,
   skipEffect,
+  isWatch,
 }: RestartFacts): Restart | undefined {
   // Kubernetes lists again. Low revisions affect every watcher, which the next rule says.
   if ((clients.isKubernetes && clients.registrations.length === 0) || mirror?.revisions === 'low')
@@ -98,7 +120,7 @@ function watchers({
     return {
       ...affected,
       reason: "the standby's history begins above their revisions",
-      remedy: clients.isKubernetes ? undefined : `${USE_REPLICA} with --skip-compaction`,
+      remedy: clients.isKubernetes || isWatch ? undefined : `${USE_REPLICA} with --skip-compaction`,
     };
   if (skipEffect === 'cancels-idle-watches')
     return {
@@ -114,7 +136,13 @@ function watchers({
   };
 }
 
-function revisions({ request, isFailover, mirror, skipEffect }: RestartFacts): Restart | undefined {
+function revisions({
+  request,
+  isFailover,
+  mirror,
+  skipEffect,
+  isWatch,
+}: RestartFacts): Restart | undefined {
   const kind = 'revisions';
   if (mirror?.revisions === 'low')
     return {
@@ -122,7 +150,7 @@ function revisions({ request, isFailover, mirror, skipEffect }: RestartFacts): R
       code: 'DEST_REVISION_LOW',
       clients: 'all clients that watch, or remember a revision',
       reason: "the standby's revision cannot be raised far enough within --bump-limit",
-      remedy: `raise that limit, run \`etcd-syncer lift\`, or ${USE_REPLICA}`,
+      remedy: anyOf('raise that limit', 'run `etcd-syncer lift`', !isWatch && USE_REPLICA),
     };
   if (skipEffect === 'falls-short')
     return {
@@ -140,7 +168,7 @@ function revisions({ request, isFailover, mirror, skipEffect }: RestartFacts): R
   };
 }
 
-function tokens({ request, isDone, mirror }: RestartFacts): Restart | undefined {
+function tokens({ request, isDone, mirror, isWatch }: RestartFacts): Restart | undefined {
   if (mirror?.tokens === undefined) return undefined;
   if (mirror.tokens.kind === 'jwt')
     return {
@@ -148,7 +176,7 @@ function tokens({ request, isDone, mirror }: RestartFacts): Restart | undefined 
       clients:
         'older clients with a password, such as CoreDNS 1.8, if both clusters sign JWTs with one key',
       reason: "the standby's auth revision differs, and that error does not make them log in again",
-      remedy: `give the standby a key of its own, or ${USE_REPLICA}`,
+      remedy: anyOf('give the standby a key of its own', !isWatch && USE_REPLICA),
     };
   const affected = { kind: 'tokens', clients: 'clients that log in with a password' } as const;
   const gap = mirror.tokens.index_gap;
@@ -163,7 +191,11 @@ function tokens({ request, isDone, mirror }: RestartFacts): Restart | undefined 
   return {
     ...affected,
     reason: `their tokens hang, because the standby's raft index is ${formatCount(gap)} too low`,
-    remedy: `${gap <= MAX_INDEX_GAP ? `${wait}, ` : ''}run the standby with JWTs, or ${USE_REPLICA}`,
+    remedy: anyOf(
+      gap <= MAX_INDEX_GAP && wait,
+      'run the standby with JWTs',
+      !isWatch && USE_REPLICA,
+    ),
   };
 }
 
@@ -174,7 +206,7 @@ export function lockNames({ locks }: ClientSurvey, lockKey: string | undefined):
   return isNew ? [...names, lockKey] : names;
 }
 
-function locks({ clients, mirror }: RestartFacts): Restart | undefined {
+function locks({ clients, mirror, isWatch }: RestartFacts): Restart | undefined {
   if (mirror === undefined) return undefined;
   const names = lockNames(clients, mirror.lockKey);
   if (names.length === 0) return undefined;
@@ -183,7 +215,7 @@ function locks({ clients, mirror }: RestartFacts): Restart | undefined {
     clients: `holders and waiters of locks and elections (${listNames(names)})`,
     reason:
       'a mirror does not keep their order, so two could hold one lock unless all stop before any switches',
-    remedy: USE_REPLICA,
+    remedy: isWatch ? undefined : USE_REPLICA,
   };
 }
 
@@ -232,6 +264,13 @@ function unexamined({ clients, isFailover, mirror }: RestartFacts): Restart | un
     clients: 'possibly other owners of leases',
     reason: 'not every lease has been examined',
   };
+}
+
+function anyOf(...remedies: readonly (string | false)[]): string {
+  return remedies
+    .filter(remedy => remedy !== false)
+    .map((remedy, at, all) => (at > 0 && at === all.length - 1 ? `or ${remedy}` : remedy))
+    .join(', ');
 }
 
 /** A backtick would make a key's name look like a command. */

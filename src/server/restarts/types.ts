@@ -7,6 +7,7 @@ export const KEYS_PER_WRITE = 10;
 
 /** In the order in which to restart them. `unknown` stands for clients that could not be examined. */
 export type RestartKind =
+  | 'certificates'
   | 'proxies'
   | 'watchers'
   | 'revisions'

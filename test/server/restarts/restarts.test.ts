@@ -17,6 +17,7 @@ interface Case {
   readonly mirror?: Partial<MirrorOutcome>;
   readonly isFailover?: boolean;
   readonly isDone?: boolean;
+  readonly isWatch?: boolean;
   readonly skipEffect?: SkipEffect;
 }
 
@@ -27,6 +28,7 @@ function find({
   mirror,
   isFailover = true,
   isDone = false,
+  isWatch = false,
   skipEffect,
 }: Case): readonly Restart[] {
   return findRestarts({
@@ -35,6 +37,7 @@ function find({
     mirror: mirror && { revisions: 'raised', tokens: undefined, ...mirror },
     isFailover,
     isDone,
+    isWatch,
     skipEffect,
   });
 }
@@ -45,7 +48,19 @@ const gap = (index_gap: number) => ({ tokens: { kind: 'simple', index_gap } }) a
 const compacting = { skipCompaction: false };
 const registry = { registrations: groups('a/', 'b/') };
 
+test.each<Case>([
+  { mirror: { revisions: 'low' } },
+  { mirror: { revisions: 'high' } },
+  { mirror: { tokens: { kind: 'jwt' } } },
+  { mirror: gap(1e9) },
+  { mirror: { lockKey: '/lock/1f' } },
+])('replica mode is a remedy only where a learner can join: %j', facts => {
+  expect(JSON.stringify(find(facts))).toContain('--mode=replica');
+  expect(JSON.stringify(find({ ...facts, isWatch: true }))).not.toContain('replica');
+});
+
 test.each<[string, Case, string]>([
+  ['another CA', { clients: { rejection: { reason: 'why', remedy: 'how' } } }, 'certificates'],
   ['a compaction', { request: compacting }, 'proxies watchers'],
   [
     "a replica's planned promotion",

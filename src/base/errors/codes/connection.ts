@@ -51,6 +51,14 @@ export const CONNECTION_ERRORS = {
     effect: 'retried',
     appliesTo: APPLIES.always,
   },
+  TLS_CLIENTS_REJECTED: {
+    what: 'A client that the primary accepts could not connect to the standby. Replication is not affected, but a failover would leave that client without etcd.',
+    why: 'The clusters have different CAs, as after a separate `kubeadm init` at each site, or only one of them requires TLS or a client certificate. etcd-syncer tries its own files for the primary at both clusters, and compares the CAs whose certificates they ask for.',
+    action:
+      "Give both clusters the same TLS settings and the same CA. To keep two CAs, put both into every member's --trusted-ca-file, into the clients' CA file, and into --source-cacert and --dest-cacert. Restart the members that you changed, one at a time, and check with `etcd-syncer preflight`. No action is needed if the standby's site has its own clients, and none moves between the clusters.",
+    effect: 'reported',
+    appliesTo: APPLIES.etcdSource,
+  },
   MTU_BLACK_HOLE: {
     what: 'Small messages to and from a server get through, but large ones hang. Replication stalls at the first large value or snapshot.',
     why: 'A link on the way, often a VPN or a tunnel, has a lower MTU than the hosts. It drops their full-sized packets, and the ICMP messages that would tell them so do not arrive.',

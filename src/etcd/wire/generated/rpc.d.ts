@@ -4370,7 +4370,7 @@ export namespace etcdserverpb {
     interface ICompare extends etcdserverpb.Compare.$Properties {
     }
 
-    /** Only what asks a server for its limits is made of these: transactions that are sent often are written by hand. */
+    /** For occasional checks. Frequent transactions have their own encoder. */
     class Compare {
 
         /**
@@ -4385,8 +4385,14 @@ export namespace etcdserverpb {
         /** Compare result. */
         result: etcdserverpb.Compare.CompareResult;
 
+        /** Compare target. */
+        target: etcdserverpb.Compare.CompareTarget;
+
         /** Compare key. */
         key: Uint8Array;
+
+        /** Compare value. */
+        value: Uint8Array;
 
         /**
          * Encodes the specified Compare message. Does not implicitly {@link etcdserverpb.Compare.verify|verify} messages.
@@ -4422,8 +4428,14 @@ export namespace etcdserverpb {
             /** Compare result */
             result?: (etcdserverpb.Compare.CompareResult|null);
 
+            /** Compare target */
+            target?: (etcdserverpb.Compare.CompareTarget|null);
+
             /** Compare key */
             key?: (Uint8Array|null);
+
+            /** Compare value */
+            value?: (Uint8Array|null);
 
             /** Unknown fields preserved while decoding when enabled */
             $unknowns?: Uint8Array[];
@@ -4443,6 +4455,16 @@ export namespace etcdserverpb {
 
             /** LESS value */
             LESS = 2
+        }
+
+        /** CompareTarget enum. */
+        enum CompareTarget {
+
+            /** VERSION value */
+            VERSION = 0,
+
+            /** VALUE value */
+            VALUE = 3
         }
     }
 

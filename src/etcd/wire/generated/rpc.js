@@ -10591,7 +10591,9 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
          * Properties of a Compare.
          * @typedef {Object} etcdserverpb.Compare.$Properties
          * @property {etcdserverpb.Compare.CompareResult|null} [result] Compare result
+         * @property {etcdserverpb.Compare.CompareTarget|null} [target] Compare target
          * @property {Uint8Array|null} [key] Compare key
+         * @property {Uint8Array|null} [value] Compare value
          * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
          */
 
@@ -10611,7 +10613,7 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
         /**
          * Constructs a new Compare.
          * @memberof etcdserverpb
-         * @classdesc Only what asks a server for its limits is made of these: transactions that are sent often are written by hand.
+         * @classdesc For occasional checks. Frequent transactions have their own encoder.
          * @constructor
          * @param {etcdserverpb.Compare.$Properties=} [properties] Properties to set
          * @property {Array.<Uint8Array>} [$unknowns] Unknown fields preserved while decoding when enabled
@@ -10632,12 +10634,28 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
         Compare.prototype.result = 0;
 
         /**
+         * Compare target.
+         * @member {etcdserverpb.Compare.CompareTarget} target
+         * @memberof etcdserverpb.Compare
+         * @instance
+         */
+        Compare.prototype.target = 0;
+
+        /**
          * Compare key.
          * @member {Uint8Array} key
          * @memberof etcdserverpb.Compare
          * @instance
          */
         Compare.prototype.key = $util.newBuffer([]);
+
+        /**
+         * Compare value.
+         * @member {Uint8Array} value
+         * @memberof etcdserverpb.Compare
+         * @instance
+         */
+        Compare.prototype.value = $util.newBuffer([]);
 
         /**
          * Encodes the specified Compare message. Does not implicitly {@link etcdserverpb.Compare.verify|verify} messages.
@@ -10657,8 +10675,12 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
                 throw $Error("max depth exceeded");
             if (message.result != null && $Object.hasOwnProperty.call(message, "result") && message.result !== 0)
                 writer.uint32(/* id 1, wireType 0 =*/8).int32(message.result);
+            if (message.target != null && $Object.hasOwnProperty.call(message, "target") && message.target !== 0)
+                writer.uint32(/* id 2, wireType 0 =*/16).int32(message.target);
             if (message.key != null && $Object.hasOwnProperty.call(message, "key") && message.key.length)
                 writer.uint32(/* id 3, wireType 2 =*/26).bytes(message.key);
+            if (message.value != null && $Object.hasOwnProperty.call(message, "value") && message.value.length)
+                writer.uint32(/* id 7, wireType 2 =*/58).bytes(message.value);
             if (message.$unknowns != null && $Object.hasOwnProperty.call(message, "$unknowns"))
                 for (let i = 0; i < message.$unknowns.length; ++i)
                     writer.raw(message.$unknowns[i]);
@@ -10712,6 +10734,15 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
                             delete message.result;
                         continue;
                     }
+                case 2: {
+                        if (wireType !== 0)
+                            break;
+                        if (value = reader.int32())
+                            message.target = value;
+                        else
+                            delete message.target;
+                        continue;
+                    }
                 case 3: {
                         if (wireType !== 2)
                             break;
@@ -10719,6 +10750,15 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
                             message.key = value;
                         else
                             delete message.key;
+                        continue;
+                    }
+                case 7: {
+                        if (wireType !== 2)
+                            break;
+                        if ((value = reader.bytes()).length)
+                            message.value = value;
+                        else
+                            delete message.value;
                         continue;
                     }
                 }
@@ -10765,6 +10805,20 @@ export const etcdserverpb = $root.etcdserverpb = (() => {
             values[valuesById[0] = "EQUAL"] = 0;
             values[valuesById[1] = "GREATER"] = 1;
             values[valuesById[2] = "LESS"] = 2;
+            return values;
+        })();
+
+        /**
+         * CompareTarget enum.
+         * @name etcdserverpb.Compare.CompareTarget
+         * @enum {number}
+         * @property {number} VERSION=0 VERSION value
+         * @property {number} VALUE=3 VALUE value
+         */
+        Compare.CompareTarget = (function() {
+            const valuesById = $Object.create(null), values = $Object.create(valuesById);
+            values[valuesById[0] = "VERSION"] = 0;
+            values[valuesById[3] = "VALUE"] = 3;
             return values;
         })();
 

@@ -1,0 +1,21 @@
+import { type Side, tlsFilesOf } from '../../config/load.ts';
+import type { Config } from '../../config/options.ts';
+import { urlOf } from '../../etcd/client/endpoints.ts';
+import { ownEndpoints } from '../identity.ts';
+import { type ClusterAccess, observeMembers } from './observe.ts';
+import { assessClientTrust, type ClientTrust } from './rejection.ts';
+
+/**
+ * Tests whether a client of the primary could connect to the standby. etcd-syncer's own files for the
+ * primary stand in for the clients', which it does not have. Throws TLS_FILES.
+ */
+export async function probeClientTrust(config: Config): Promise<ClientTrust> {
+  const accessTo = (side: Side): ClusterAccess => ({
+    endpoints: ownEndpoints(side, config).map(urlOf),
+    files: tlsFilesOf(side, config),
+  });
+  const [primary, standby] = [accessTo('source'), accessTo('dest')];
+  const members = await observeMembers([primary, standby], [primary.files]);
+  const count = primary.endpoints.length;
+  return assessClientTrust(members.slice(0, count), members.slice(count));
+}

@@ -1,0 +1,13 @@
+import type { Finding } from '../base/errors/finding.ts';
+import { DISK_SPACE_CHECK, HISTORY_CHECK } from '../preflight/sizing.ts';
+
+/** The operator plans the disk by these, even if they pass. */
+const SIZING_CHECKS = [DISK_SPACE_CHECK, HISTORY_CHECK];
+/** Their notices describe a default, a source that was not chosen, or a test that needs the learner. */
+const ROUTINE_CHECKS = ['operators', 'without a seat', 'source reaches us'];
+
+/** `init` prints every finding of `preflight`, except those that are known to need no action. */
+export function isShownByInit({ check, state }: Finding): boolean {
+  if (state === 'ok') return SIZING_CHECKS.includes(check);
+  return state === 'error' || state === 'warning' || !ROUTINE_CHECKS.includes(check);
+}

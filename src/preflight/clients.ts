@@ -1,0 +1,61 @@
+import { errorText } from '../base/errors/errors.ts';
+import { type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
+import { probeClientTrust } from '../clusters/certificates/client-trust.ts';
+import { sourceCluster } from '../clusters/cluster.ts';
+import { hasEncryptedSecrets, hasKubernetesKeys } from '../clusters/kubernetes.ts';
+import type { Context } from '../config/context.ts';
+import { sourceFilterOf } from '../config/key-filter.ts';
+import { unlessDenied } from '../etcd/client/grpc-errors.ts';
+import { detectManager } from '../learner/membership/learner-promoted.ts';
+
+const TRUST_CHECK = 'client trust';
+const KUBERNETES_CHECK = 'Kubernetes';
+
+/** Checks what the primary's clients need besides the data. Replication does not, so nothing is an error. */
+export async function checkClients(context: Context): Promise<readonly Finding[]> {
+  const { source, sourceEndpoints } = context.config;
+  if (source === 'zookeeper' || sourceEndpoints.length === 0) return [];
+  const findings = await Promise.all([
+    checkTrust(context).catch(error => unknown(TRUST_CHECK, errorText(error))),
+    checkKubernetes(context).catch(error =>
+      unknown(KUBERNETES_CHECK, `could not search for Kubernetes' data: ${errorText(error)}`),
+    ),
+  ]);
+  return findings.flat();
+}
+
+async function checkTrust({ config }: Context): Promise<readonly Finding[]> {
+  const trust = await probeClientTrust(config);
+  if (trust === 'plain') return [];
+  if (trust === 'accepted')
+    return [ok(TRUST_CHECK, "etcd-syncer's TLS settings for the primary also work at the standby")];
+  if (trust === 'unknown') {
+    const cause =
+      config.destEndpoints.length === 0 ? 'set --dest-endpoints' : 'a TLS handshake got no answer';
+    const text = `could not test whether the primary's clients can connect to the standby: ${cause}`;
+    return [unknown(TRUST_CHECK, text)];
+  }
+  const text = `the primary's clients could not connect after a failover: ${trust.reason}. To fix that, ${trust.remedy}`;
+  return [warning(TRUST_CHECK, 'TLS_CLIENTS_REJECTED', text)];
+}
+
+async function checkKubernetes(context: Context): Promise<readonly Finding[]> {
+  using client = await sourceCluster(context).connect();
+  if (!(await hasKubernetesKeys(client, sourceFilterOf(context.config)))) return [];
+  const manager = await unlessDenied(detectManager(client));
+  const texts = describeFilesToCopy(manager, await hasEncryptedSecrets(client));
+  return texts.map(text => ({ check: KUBERNETES_CHECK, state: 'notice', text }));
+}
+
+/** @param isEncrypted false proves nothing, because only some secrets are examined */
+function describeFilesToCopy(manager: string | undefined, isEncrypted: boolean): string[] {
+  const rancher = manager?.match(/^(k3s|RKE2)\b/)?.[0];
+  const files =
+    rancher === undefined
+      ? "etcd's CA (pki/etcd/ca.*), the cluster CA (pki/ca.*), the service account key (pki/sa.*), the front proxy's CA (pki/front-proxy-ca.*) and any encryption configuration"
+      : `/var/lib/rancher/${rancher.toLowerCase()}/server/token, without which ${rancher} cannot decrypt its CAs and keys`;
+  const copy = `the standby's site needs files that etcd does not hold. Copy ${files}: see docs/2-set-up/kubernetes.md`;
+  const encrypted =
+    "secrets are encrypted: an API server at the standby's site can read them only with the primary's --encryption-provider-config, and with access to any KMS that it names";
+  return isEncrypted ? [copy, encrypted] : [copy];
+}
