@@ -161,7 +161,7 @@ export class FailoverReadiness {
   async #readSourceId(): Promise<bigint> {
     const sourceId = await this.#context.config.dataDir.clusterId();
     if (sourceId === undefined)
-      throw new SyncerError('PROMOTE_INCONSISTENT', 'this instance has no data of the source yet');
+      throw new SyncerError('PROMOTE_INCONSISTENT', 'this instance has no data of the primary yet');
     return sourceId;
   }
 
@@ -190,7 +190,7 @@ export class FailoverReadiness {
     if (openMs !== undefined && this.#host.pipeline() === undefined)
       return blockedBy({
         code: 'DEST_PROMOTED',
-        message: 'the destination has already been promoted',
+        message: 'the standby has already been promoted',
       });
     const committed = this.#host.pipeline()?.committed ?? Number.POSITIVE_INFINITY;
     const blocker = findFailoverBlocker({

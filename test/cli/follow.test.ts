@@ -92,7 +92,7 @@ describe('followFailback', () => {
     const running = responding(at({}), at({ step: 'saving' }), at({ step: 'completed' }));
     const end = await outcomeOf(followFailback(running, first, signal, output));
     expect(end).toEqual({ ...first, step: 'completed' });
-    expect(printed).toEqual(['fencing the old source\n', "saving the old source's data\n"]);
+    expect(printed).toEqual(['fencing the old primary\n', "saving the old primary's data\n"]);
   });
 
   test('outlasts a poll that times out', async () => {

@@ -71,7 +71,7 @@ test.concurrent('replica mode saves writes across a restart, and a failback has 
   await run(source, 'put a 1');
   await untilSaved(syncer, 4);
   expect(formatStatus(await syncer.status())).toMatch(
-    /Two primaries.*old primary +accepts writes/s,
+    /Two primaries.*OLD PRIMARY +accepts writes/s,
   );
   const metrics = await syncer.get('/metrics');
   expect(metrics).toContain('etcd_syncer_old_source_state{state="writable"} 1');

@@ -333,9 +333,9 @@ test("another cluster's URL among the source's endpoints rules out a good verdic
   syncer.start([`--source-endpoints=${[...source.endpoints, ...destination.endpoints]}`]);
   await syncer.caughtUp();
   await syncer.until(({ verdict }) => verdict?.code === 'CONFIG_INVALID');
-  expect((await syncer.status()).overview?.failover.detail).toContain(
-    'belong to different clusters',
-  );
+  const { verdict, overview } = await syncer.status();
+  expect(verdict?.text).toContain('belong to different clusters');
+  expect(overview?.failover.text).toBe('Yes, with risks');
 });
 
 longTest("another cluster's URL is also found if it was down at the start", async () => {

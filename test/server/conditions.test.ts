@@ -247,7 +247,7 @@ test.each<[ConditionName, Condition['state'], string, Status, string?]>([
 test('a full disk during a rehearsal is not said to prevent a promotion', () => {
   const status: Status = { ...workspace({ free_bytes: 0 }), phase: 'rehearsing' };
   const condition = conditionsOf(status, NOW_MS).find(({ code }) => code === 'DISK_SPACE');
-  expect(condition?.evidence).toMatch(/^the data directory has only .* for the source's changes/);
+  expect(condition?.evidence).toMatch(/^the data directory has only .* for the primary's changes/);
 });
 
 test('the verdict names the first unmet condition, and lists the others with the age of stale evidence', () => {
@@ -279,6 +279,6 @@ test('`status` and the metrics show only the current state of each condition', a
   ]);
   const conditions = current.conditions ?? [];
   expect(formatStatus({ ...MIRROR, conditions })).toMatch(
-    /^Conditions\n {2}\? old_source +the old source is not responding.*\n {2}✓ promotion /m,
+    /^Conditions\n {2}\? old primary +the old primary is not responding.*\n {2}✓ promotion /m,
   );
 });

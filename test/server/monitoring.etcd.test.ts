@@ -75,7 +75,7 @@ const BACKLOG_ALERTS = ['EtcdSyncerStalled', 'EtcdSyncerLagging', 'EtcdSyncerNot
 
 const HEALTHY: Expected = {
   readyz: 200,
-  verdict: /^The destination is keeping up with the source$/,
+  verdict: /^The standby is keeping up with the primary$/,
   answers: ['good', 'yes'],
   text: /^lag +0 entries/m,
   status: { verdict: { state: 'good' }, source: { connected: true }, log_full: false },
@@ -130,7 +130,7 @@ const STATES: readonly State[] = [
           }
         : {
             ...common,
-            verdict: /^The destination is not accepting writes$/,
+            verdict: /^The standby is not accepting writes$/,
             advice: /`etcdctl --endpoints=\S*127\.0\.0\.1:\d+\S* endpoint (health|status)`/,
             metrics: { source_connected: 1, log_full: 0 },
             alerts: ['EtcdSyncerDestinationRetries'],
@@ -186,7 +186,7 @@ const STATES: readonly State[] = [
     expected: configuration => ({
       // Only in replica mode does the standby stop serving without its source.
       readyz: configuration === 'replica' ? 503 : 200,
-      verdict: /^No source member is responding/,
+      verdict: /^No primary member is responding/,
       advice: DEAD_SOURCE_ADVICE[configuration],
       answers: ['warning', 'yes'],
       text: /^lag +unknown$/m,

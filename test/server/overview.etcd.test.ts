@@ -160,6 +160,7 @@ test.each(['mirror', 'replica'] as const)(
       primary: { text: EAST, state: 'bad' },
       failover: { answer: 'yes' },
     });
+    expect(hasLeader(await syncer.status())).toBe(mode === 'mirror');
     expect(Date.parse(down?.standby_data.as_of ?? '')).toBeLessThan(killedMs);
     expect(JSON.parse(await syncer.get('/v1/history')).points.at(-1).lag_unknown).toBe(true);
     await expectDryRun(true);

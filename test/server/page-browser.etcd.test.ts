@@ -5,7 +5,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { replyJson } from '../../src/base/http/reply.ts';
 import { createLogger } from '../../src/base/logger.ts';
 import { required } from '../../src/base/util/required.ts';
-import { formatSeconds } from '../../src/base/util/units.ts';
+import { formatSeconds, formatTime } from '../../src/base/util/units.ts';
 import { pageRoutes } from '../../src/server/http/page-routes.ts';
 import { HttpServer } from '../../src/server/http/server.ts';
 import { buildStatus, withConfiguration } from '../../src/server/status/build-status.ts';
@@ -143,7 +143,8 @@ test('the page gives the three answers in every state, and a phone breaks no tim
       const lag = lag_seconds === undefined ? 'unknown' : `behind ${formatSeconds(lag_seconds)}`;
       expect(await textOf(browser, 'chart-lag')).toContain(`Lag${lag}`);
       const asOf = `document.querySelector('#data-text time')?.dateTime`;
-      expect(await browser.evaluate(asOf)).toBe(status.overview?.standby_data.as_of);
+      const time = status.overview?.standby_data.as_of;
+      expect(await browser.evaluate(asOf)).toBe(time && formatTime(time));
       await browser.evaluate(`document.querySelector('details').open = true`);
       const broken = `[...document.querySelectorAll('time')].filter(time => time.getClientRects().length > 1).length`;
       expect(await browser.evaluate(broken), `${mode} ${state}`).toBe(0);

@@ -36,3 +36,8 @@ export function formatSeconds(seconds: number): string {
   if (seconds < 356_400) return `${(seconds / 3_600).toFixed(1)} h`;
   return `${(seconds / 86_400).toFixed(1)} days`;
 }
+
+/** Drops the milliseconds of an ISO 8601 time in UTC. */
+export function formatTime(iso: string): string {
+  return iso.replace(/\.\d+Z$/, 'Z');
+}

@@ -71,8 +71,8 @@ export class InheritedLeases {
     const renew = (): Promise<void> => this.#maintainStandby(signal);
     const follow = (): Promise<void> => this.#followSource();
     await Promise.all([
-      this.#poll("could not keep the source's leases alive at the standby", renew, signal),
-      this.#poll('could not find out which leases have ended at the source', follow, signal),
+      this.#poll("could not keep the primary's leases alive at the standby", renew, signal),
+      this.#poll('could not find out which leases have ended at the primary', follow, signal),
     ]);
     this.#disconnect();
   }

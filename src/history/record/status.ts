@@ -1,4 +1,4 @@
-import { formatBytes } from '../../base/util/units.ts';
+import { formatBytes, formatTime } from '../../base/util/units.ts';
 import { continuesPrevious, type TimelineFolder } from '../store/layout.ts';
 
 /** The `history` section of /status. Times are ISO 8601. */
@@ -47,7 +47,7 @@ export function describeHistory({
   const restorable = windows
     .map(({ from, to, from_revision, continues }, i) => {
       const transition = i === 0 ? '' : `, then a ${continues ? 'switchover' : 'gap'}, `;
-      return `${transition}${from} (revision ${from_revision}) to ${to}`;
+      return `${transition}${formatTime(from)} (revision ${from_revision}) to ${formatTime(to)}`;
     })
     .join('');
   return [

@@ -16,7 +16,7 @@ const code = 'PROMOTE_INCONSISTENT';
 const WITHOUT_CAMPAIGN: Record<CampaignBlocker, FailoverStatus> = {
   'unfinished-promotion': undecided('an interrupted promotion has to be finished first'),
   'promoted-elsewhere': blockedBy(promotedElsewhere()),
-  'no-record': blockedBy({ code, message: 'this instance has no data of the source yet' }),
+  'no-record': blockedBy({ code, message: 'this instance has no data of the primary yet' }),
 };
 
 /**

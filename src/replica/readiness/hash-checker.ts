@@ -182,7 +182,7 @@ export class HashChecker {
         return await this.#compare(hashes, expected);
     }
     throw new Error(
-      'the source and the standby were compacted at different revisions in each attempt',
+      'the primary and the standby were compacted at different revisions in each attempt',
     );
   }
 
@@ -323,7 +323,7 @@ export class HashChecker {
     for (const [{ id, name }, { hash }] of comparable) {
       if (hash === expected.hash || (await this.#isSourceInconsistent(hash, expected))) continue;
       const memberName = name === '' ? id.toString(16) : name;
-      return `member ${memberName} has hash ${hash} at revision ${expected.revision}, but the source has ${expected.hash}`;
+      return `member ${memberName} has hash ${hash} at revision ${expected.revision}, but the primary has ${expected.hash}`;
     }
     if (comparable.length === 0) return undefined;
     this.#compared += 1;
@@ -349,7 +349,7 @@ export class HashChecker {
         result.value.hash === hash &&
         result.value.compacted === compacted,
     );
-    const text = `members of the source have different hashes at revision ${revision}`;
+    const text = `members of the primary have different hashes at revision ${revision}`;
     if (hasMatch) report(new SyncerError('STANDBY_SOURCE_DIVIDED', text));
     return hasMatch;
   }

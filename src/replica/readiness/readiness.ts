@@ -291,9 +291,9 @@ export class Readiness {
     const { code, message } = this.#sourceFailure.error;
     if (isSourceAccessDenied(code))
       return [
-        { code, text: `the source rejects etcd-syncer's login (${message})`, isBlocker: false },
+        { code, text: `the primary rejects etcd-syncer's login (${message})`, isBlocker: false },
       ];
-    const text = `could not read the source's revision to compare it (${message})`;
+    const text = `could not read the primary's revision to compare it (${message})`;
     return [{ code: 'STANDBY_UNCOMPARED', text, isBlocker: false }];
   }
 
@@ -348,7 +348,7 @@ export class Readiness {
 
   #withDifference(problems: readonly Problem[]): readonly Problem[] {
     if (this.#difference === undefined) return problems;
-    const text = `the standby's data differs from the source's (${this.#difference})`;
+    const text = `the standby's data differs from the primary's (${this.#difference})`;
     return [{ code: 'STANDBY_DIFFERS', text, isBlocker: true }, ...problems];
   }
 

@@ -68,6 +68,7 @@ export function replicaStatus(
     replica: {
       term: leader.term,
       leading: leader.isLeading,
+      withholds_heartbeats: node.isWithholdingHeartbeats,
       index: leader.lastIndex,
       committed: leader.commit,
       compared: count,

@@ -163,15 +163,12 @@ function render(status) {
 }
 
 /** @param {import('../status/fields/assessment.ts').Verdict} verdict */
-function showVerdict({ state, text, detail, since, code, action }) {
+function showVerdict({ state, text, detail, since, action }) {
   byId('verdict').dataset.state = state;
   byId('phase').dataset.state = state;
   setText('verdict-text', text);
   const began = since === undefined ? '' : `Since ${since}.`;
-  setRichText(
-    'verdict-detail',
-    [began, detail, code ?? ''].filter(words => words !== '').join(' '),
-  );
+  setRichText('verdict-detail', `${began} ${detail}`.trim());
   setRichText('verdict-action', action === undefined ? '' : `What to do: ${action}`);
   document.title = `${state === 'good' ? '' : '! '}${text} · etcd-syncer`;
 }

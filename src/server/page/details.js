@@ -31,8 +31,8 @@ function renderPositions(status) {
   const { received, committed, durable, resolved, confirmed, checkpoint } = status.positions;
   /** @type {[keyof Status['positions'], string, number, number][]} name, meaning, index, target index */
   const rows = [
-    ['received', 'read from the source', received, received],
-    ['committed', "by the source's quorum", committed, committed],
+    ['received', 'read from the primary', received, received],
+    ['committed', "by the primary's quorum", committed, committed],
     ['durable', 'in the local log', durable, received],
     ['resolved', 'outcome determined', resolved, committed],
     ['confirmed', 'at destination', confirmed, committed],
@@ -107,10 +107,10 @@ function insteadOf(preferred) {
  * @returns {[string, string][]}
  */
 function oldSourceRows({ state, last_client_write_at, saved }) {
-  if (saved === undefined) return [['old source', state]];
+  if (saved === undefined) return [['old primary', state]];
   const unsaved = saved.gaps.reduce((sum, { from, to }) => sum + to - from + 1, 0);
   return [
-    ['old source', state],
+    ['old primary', state],
     ['last client write', last_client_write_at ?? 'none seen'],
     ['changes saved', exact(saved.changes)],
     ['revisions not saved', exact(unsaved)],
@@ -126,7 +126,7 @@ function describeMember({ id, version, msgappStream, messageStream, lastError },
     return `${id}${id === leader ? ', leader' : ''}, ${version ?? 'version unknown'}, streams up`;
   }
   // Strip the URL from the error, since it is already shown above.
-  return `${id}, down: ${lastError?.replace(/^https?:\S+: /, '') ?? 'not dialed yet'}`;
+  return `${id}, down: ${lastError ?? 'not dialed yet'}`;
 }
 
 /**

@@ -27,7 +27,9 @@ export function renderOverview({ overview, restarts = [], tasks = [] }) {
   if (overview === undefined) return;
   byId('restarts-panel').hidden = restarts.length === 0;
   setChildren('restarts', restarts.map(restartItem));
-  setChildren('conditions', overview.conditions.map(conditionItem));
+  const conditions = overview.conditions.filter(({ in_verdict }) => !in_verdict);
+  byId('conditions-panel').hidden = conditions.length === 0;
+  setChildren('conditions', conditions.map(conditionItem));
   renderAnswer('primary', overview.primary);
   renderAnswer('data', overview.standby_data);
   renderAnswer('failover', overview.failover);
@@ -61,9 +63,10 @@ function renderAnswer(id, { state, text, detail }) {
 function renderCluster(side, { role, note = '', cluster_id, members }) {
   const id = `${side}-cluster`;
   const title = node('span', 'role', role === 'unknown' ? 'role unknown' : role);
+  const isDown = members.length > 0 && members.every(({ state }) => state === 'down');
   byId(id).dataset.role = role;
   setChildren(id, [
-    node('h3', '', title, node('span', 'note', note)),
+    node('h3', '', title, node('span', 'note', isDown ? '' : note)),
     node('table', '', node('tbody', '', ...members.map(memberRow))),
     node('p', 'sub', `${side}${cluster_id === undefined ? '' : `, cluster ${cluster_id}`}`),
   ]);

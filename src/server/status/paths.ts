@@ -7,7 +7,7 @@ export function fallbackPaths({ source, destination, replica }: Status): string[
   const dialed = new Set(source.peers.flatMap(peer => peer.dialsFallbackUrl ?? []));
   return [
     ...source.peers.flatMap(({ url, preferredUrl }) => instead(url, preferredUrl)),
-    ...[...dialed].map(url => `the source dials ${url}`),
+    ...[...dialed].map(url => `the primary dials ${url}`),
     ...(replica === undefined
       ? instead(destination.endpoint, destination.preferred_endpoint)
       : replica.members.flatMap(({ url, preferred_url }) => instead(url, preferred_url))),

@@ -77,6 +77,8 @@ export interface Condition {
 /** With --mode=replica: the standby's raft group, which etcd-syncer leads. */
 interface ReplicaStatus {
   readonly leading: boolean;
+  /** True while the source is lost. The members then have no leader, despite `leading`. */
+  readonly withholds_heartbeats?: boolean;
   readonly term: number;
   /** The standby's last entry, and the last entry that a majority of its etcd members has. */
   readonly index: number;

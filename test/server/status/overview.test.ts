@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { formatTime } from '../../../src/base/util/units.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { formatStatus } from '../../../src/server/status/text/status-text.ts';
 import { VerdictTracker } from '../../../src/server/status/verdict/verdict.ts';
@@ -19,7 +20,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
   test.each([
     ['healthy', EAST, /^As of .* up to date/, 'yes'],
     ['rehearsing', EAST, /^As of .* paused/, 'yes'],
-    ['source-down', EAST, /^As of .* Nothing is arriving/, 'yes'],
+    ['source-down', EAST, /^As of .* s ago/, 'yes'],
     ['promoted', WEST, /^There is no standby/, 'no'],
     ['reversed', WEST, /^As of .* up to date/, 'yes'],
   ] as const)('the answers when %s', (state, primary, data, answer) => {
@@ -108,7 +109,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
   test('after a restart without the source, the stored time is not given as that of the standby', () => {
     const { overview, caught_up_at = 'missing' } = statusIn('restarted');
     expect(overview?.standby_data.as_of).toBeUndefined();
-    expect(overview?.standby_data.detail).toContain(caught_up_at);
+    expect(overview?.standby_data.detail).toContain(formatTime(caught_up_at));
   });
 
   test('a passive instance names the primary, and refers to the active one for the rest', () => {

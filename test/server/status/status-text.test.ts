@@ -26,7 +26,7 @@ const BUSY: Status = {
 describe('the human-readable status', () => {
   const verdict = {
     state: 'bad',
-    text: 'The destination is not accepting writes',
+    text: 'The standby is not accepting writes',
     detail: 'Every entry known committed is confirmed.',
     since: '2026-01-01T00:00:00.000Z',
     code: 'DEST_NOSPACE',
@@ -41,24 +41,27 @@ describe('the human-readable status', () => {
 
   test('starts with the problem and the advice, wrapped to the terminal width', () => {
     const text = formatStatus({ ...BUSY, verdict }, { columns: 60 });
-    expect(text.split('\n').slice(0, 6)).toEqual([
-      '✗ The destination is not accepting writes',
+    expect(text.split('\n').slice(0, 8)).toEqual([
+      '✗ The standby is not accepting writes',
       '  Since 2026-01-01T00:00:00Z. Every entry known committed',
-      '  is confirmed. DEST_NOSPACE.',
+      '  is confirmed.',
       '  What to do: Compact, defragment, then disarm the alarm.',
+      '  For the background, run',
+      '  `etcd-syncer explain DEST_NOSPACE`.',
       '',
       expect.stringMatching(/^phase +replicating/),
     ]);
     for (const line of text.split('\n')) expect(line.length).toBeLessThan(60);
     expect(formatStatusLine({ ...BUSY, verdict })).toMatch(
-      /^The destination is not accepting writes: /,
+      /^The standby is not accepting writes: /,
     );
   });
 
   test('breaks a command only if it must, and then as a shell continues it', () => {
     const dryRun = '`etcd-syncer promote --accept-loss --dry-run';
+    const { code: _code, ...uncoded } = verdict;
     const linesOf = (action: string): string[] =>
-      formatStatus({ ...BUSY, verdict: { ...verdict, action } }, { columns: 60 })
+      formatStatus({ ...BUSY, verdict: { ...uncoded, action } }, { columns: 60 })
         .split('\n')
         .slice(4, 6);
     expect(linesOf(`Run ${dryRun}\`.`)[0]).toBe(`  ${dryRun}\`.`);
@@ -80,13 +83,13 @@ describe('the human-readable status', () => {
       destination: { ...EMPTY.destination, blocked: true, consistent: false },
     });
     expect(line).toBe(
-      'replicating  NOT connected to the source  destination NOT accepting writes  NOT consistent',
+      'replicating  NOT connected to the primary  standby NOT accepting writes  NOT consistent',
     );
   });
 
   test('reports a silent leader even though other members have streams', () => {
     const silent: Status = { ...BUSY, source: { ...BUSY.source, silent_seconds: 61.2 } };
-    expect(formatStatusLine(silent)).toContain('NO messages from the source for 61 s');
+    expect(formatStatusLine(silent)).toContain('NO messages from the primary for 61 s');
   });
 
   test('reports that no member can connect to the peer URL, even though outbound streams work', () => {
@@ -94,9 +97,11 @@ describe('the human-readable status', () => {
     if (peer === undefined) throw new Error('no peer');
     const peers = [{ ...peer, servedMessageStream: false }];
     const unreachable: Status = { ...BUSY, source: { ...BUSY.source, peers } };
-    expect(formatStatus(unreachable)).toContain('NO source member reaches the advertised peer URL');
-    expect(formatStatusLine(unreachable)).toContain('not reached by the source');
-    expect(formatStatus(BUSY)).not.toContain('NO source member');
+    expect(formatStatus(unreachable)).toContain(
+      'NO primary member reaches the advertised peer URL',
+    );
+    expect(formatStatusLine(unreachable)).toContain('not reached by the primary');
+    expect(formatStatus(BUSY)).not.toContain('NO primary member');
   });
 
   test('infers the configuration from the status of an older release', () => {

@@ -28,8 +28,8 @@ test('logs one line when a problem begins and one when it ends', () => {
   expect(
     linesOf([...lasting(healthy, 10), ...lasting(blocked, 600), ...lasting(healthy, 10)]),
   ).toEqual([
-    'The destination is not accepting writes',
-    'recovered after 10.0 min: The destination is keeping up with the source',
+    'The standby is not accepting writes',
+    'recovered after 10.0 min: The standby is keeping up with the primary',
   ]);
 });
 
@@ -39,7 +39,7 @@ test('does not log a problem that lasts only a few seconds', () => {
 
 test('logs a liveness line every hour', () => {
   expect(linesOf(lasting(healthy, 7_300))).toEqual([
-    'still running: The destination is keeping up with the source',
-    'still running: The destination is keeping up with the source',
+    'still running: The standby is keeping up with the primary',
+    'still running: The standby is keeping up with the primary',
   ]);
 });

@@ -26,8 +26,8 @@ describe('the verdict', () => {
   test('is good when the lag is small', () => {
     expect(verdictOf(healthy)).toEqual({
       state: 'good',
-      text: 'The destination is keeping up with the source',
-      detail: 'The destination has every entry that the source is known to have committed.',
+      text: 'The standby is keeping up with the primary',
+      detail: 'The standby has every entry that the primary is known to have committed.',
     });
     const { detail } = verdictOf({ ...healthy, lag: { entries: 1, bytes: 9, seconds: 0.003 } });
     expect(detail).toBe('1 entry is pending, the oldest for 3 ms.');
@@ -53,7 +53,7 @@ describe('the verdict', () => {
     };
     const old_source = { state: 'unreachable', seconds: 1 } as const;
     const { text } = verdictOf({ ...promoted, old_source, promotion: result as PromotionStatus });
-    expect(text).toMatch(/^Promoted \(b3 did not serve\), but the old source /);
+    expect(text).toMatch(/^Promoted \(b3 did not serve\), but the old primary /);
   });
 
   test("names a member that is down even without the promotion's result", () => {
@@ -66,7 +66,7 @@ describe('the verdict', () => {
       destination: { endpoints: [], members },
     };
     expect(verdictOf({ ...promoted, member_lists }).text).toBe(
-      'Promoted (no response from b3): switch clients to the destination',
+      'Promoted (no response from b3): switch clients to the new primary',
     );
   });
 
@@ -250,8 +250,7 @@ describe('the verdict', () => {
 
   test.each([
     [MAY_KEEP_LOST_WRITES, 'met', 'may keep a write'],
-    ['clients are still renewing leases', 'unmet', 'at the promotion, clients were still'],
-    ['a client wrote 23 s ago (key "a")', 'unmet', '23 s before the promotion (key'],
+    ['clients were renewing leases', 'unmet', 'the promotion warned: clients were'],
   ])('looks back on the warning "%s"', (text, state, evidence) => {
     const promotion: Partial<PromotionStatus> = { step: 'done', warnings: [{ text }] };
     const conditions = conditionsOf({ ...promoted, promotion: promotion as PromotionStatus }, 0);
@@ -291,7 +290,7 @@ describe('the verdict', () => {
       expect(watch.verdictOf({ ...blocked, last_errors }, AT_MS + 300_000)).toMatchObject({
         state: 'bad',
         side: 'destination',
-        text: 'The destination is not accepting writes',
+        text: 'The standby is not accepting writes',
         since: '2026-01-01T03:00:00.000Z',
         code: 'DEST_NOSPACE',
         action: ERROR_CODES.DEST_NOSPACE.action,
@@ -325,7 +324,7 @@ describe('the verdict', () => {
       const last_errors = [error('02:59:59', 'PROMOTE_SOURCE_WRITTEN')];
       expect(verdictOf({ ...promoted, last_errors })).toEqual({
         state: 'good',
-        text: 'Promotion complete: switch clients to the destination',
+        text: 'Promotion complete: switch clients to the new primary',
         detail: 'Replication has ended permanently.',
         action: expect.stringContaining('Leave etcd-syncer running'),
       });

@@ -2,7 +2,7 @@
 
 export const SRVR = "`echo srvr | nc HOST 2181` (2181 is the server's client port)";
 
-export const BACK_UP_DESTINATION = 'back up the destination (`etcdctl snapshot save FILE`)';
+export const BACK_UP_DESTINATION = 'back up the standby (`etcdctl snapshot save FILE`)';
 
 export const EMPTY_STANDBY =
   "run `etcd-syncer adopt --overwrite=CLUSTER_ID` with the options of `run`, which saves the standby's data first";

@@ -7,49 +7,49 @@ import type { ErrorSection } from './description.ts';
  */
 export const LEARNER_ERRORS = {
   SEAT_MISSING: {
-    what: 'etcd-syncer is not a member of the source: no learner (non-voting member) there has its peer URL.',
+    what: 'etcd-syncer is not a member of the primary: no learner (non-voting member) there has its peer URL.',
     why: 'The learner was never added, or was added with a URL other than the one in --initial-advertise-peer-urls.',
     action:
-      'Start etcd-syncer with --join, which adds the learner. To add it yourself instead, run the `etcdctl member add` command in the message, then start etcd-syncer. If the source answers "too many learner members", run `etcd-syncer explain SEAT_SLOT_TAKEN`.',
+      'Start etcd-syncer with --join, which adds the learner. To add it yourself instead, run the `etcdctl member add` command in the message, then start etcd-syncer. If the primary answers "too many learner members", run `etcd-syncer explain SEAT_SLOT_TAKEN`.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_REMOVED: {
-    what: "etcd-syncer's learner (its non-voting membership) was removed from the source.",
-    why: '`etcdctl member remove` or `etcd-syncer leave` was run, or the source was restored from a backup, which drops its learners. The destination keeps its data.',
+    what: "etcd-syncer's learner (its non-voting membership) was removed from the primary.",
+    why: '`etcdctl member remove` or `etcd-syncer leave` was run, or the primary was restored from a backup, which drops its learners. The standby keeps its data.',
     action:
-      'Find out why the learner was removed. If that was meant to end replication, disable the etcd-syncer service. If the source was restored or started with --force-new-cluster, follow `etcd-syncer explain SOURCE_HISTORY_DIVERGED`. If it was a mistake, restart etcd-syncer with --join, which adds a new learner.',
+      'Find out why the learner was removed. If that was meant to end replication, disable the etcd-syncer service. If the primary was restored or started with --force-new-cluster, follow `etcd-syncer explain SOURCE_HISTORY_DIVERGED`. If it was a mistake, restart etcd-syncer with --join, which adds a new learner.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_LEFT: {
     what: 'etcd-syncer refuses to start, because `etcd-syncer leave` was run to end replication.',
-    why: "`leave` removed etcd-syncer from the source's members, and left a file in --data-dir so that a restart does not undo that.",
+    why: "`leave` removed etcd-syncer from the primary's members, and left a file in --data-dir so that a restart does not undo that.",
     action:
       'If replication should stay off, disable the etcd-syncer service. To resume replication, delete the file that the message names, and start etcd-syncer with --join.',
     effect: 'stops',
     appliesTo: APPLIES.learner,
   },
   SEAT_PROMOTED: {
-    what: "etcd-syncer was changed from a learner (non-voting member) to a voting member of the source, which weakens the source's quorum.",
+    what: "etcd-syncer was changed from a learner (non-voting member) to a voting member of the primary, which weakens the primary's quorum.",
     why: '`etcdctl member promote` was run, or `member update`, which has that effect in etcd up to 3.4.45, 3.5.30 and 3.6.11. Some cluster managers promote every learner: k3s and RKE2 do so every 15 s, as do operators such as the one in OpenShift.',
     action:
-      'Do not stop etcd-syncer, and if it is down, start it with its data directory: a single-member source has no leader without it. It removes itself from the source and then exits; confirm with `etcdctl --endpoints=SOURCE member list`. If its host or directory is lost, follow "The learner was promoted" in docs/maintenance.md. To resume after a mistaken promotion, run the `etcdctl member add` command in the message (--join does not do this), and start etcd-syncer. If a cluster manager promotes learners, disable that, or use --source=watch, which needs no learner (docs/watch.md).',
+      'Do not stop etcd-syncer, and if it is down, start it with its data directory: a single-member source has no leader without it. It removes itself from the primary and then exits; confirm with `etcdctl --endpoints=SOURCE member list`. If its host or directory is lost, follow "The learner was promoted" in docs/maintenance.md. To resume after a mistaken promotion, run the `etcdctl member add` command in the message (--join does not do this), and start etcd-syncer. If a cluster manager promotes learners, disable that, or use --source=watch, which needs no learner (docs/watch.md).',
     effect: 'stops',
     effectText:
-      '`run` keeps running until it has removed itself from the source, then exits with code 3',
+      '`run` keeps running until it has removed itself from the primary, then exits with code 3',
     appliesTo: APPLIES.learner,
   },
   SEAT_STOLEN: {
-    what: "Another process appears to be using the member ID of etcd-syncer's learner (its non-voting membership in the source).",
-    why: "The source's members keep replacing their connections to etcd-syncer, as they do when two processes use one member ID.",
+    what: "Another process appears to be using the member ID of etcd-syncer's learner (its non-voting membership in the primary).",
+    why: "The primary's members keep replacing their connections to etcd-syncer, as they do when two processes use one member ID.",
     action:
       'Look for a second etcd-syncer with the same peer URL or a copy of this --data-dir, for example on a cloned host (`pgrep -af etcd-syncer`). Stop that one. This one needs no restart.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   SEAT_SLOT_TAKEN: {
-    what: 'The source cannot accept another learner (non-voting member), so etcd-syncer cannot join it.',
+    what: 'The primary cannot accept another learner (non-voting member), so etcd-syncer cannot join it.',
     why: 'etcd allows only one learner, unless --max-learners is raised (3.6 and later).',
     action:
       'Find the existing learner with `etcdctl --endpoints=SOURCE member list`. If etcd-syncer added it under an earlier peer URL, run `etcdctl --endpoints=SOURCE member remove ID`; never promote it. If it is a new etcd server, run `etcdctl member promote ID` once it has caught up. If it must stay a learner, raise --max-learners (3.6 and later), or switch etcd-syncer to --source=watch, which needs no learner (docs/watch.md). Then start etcd-syncer again, if it has exited.',
@@ -59,38 +59,38 @@ export const LEARNER_ERRORS = {
     appliesTo: APPLIES.learner,
   },
   LOG_LOST: {
-    what: "etcd-syncer has lost log entries that it had already acknowledged to the source's leader.",
-    why: 'The log in --data-dir was lost or truncated, or etcd-syncer was started with another directory. A leader on etcd 3.5 or older resends the entries. From 3.6 on, replication stalls until the source has a new leader, or etcd-syncer rejoins as a new learner (non-voting member).',
+    what: "etcd-syncer has lost log entries that it had already acknowledged to the primary's leader.",
+    why: 'The log in --data-dir was lost or truncated, or etcd-syncer was started with another directory. A leader on etcd 3.5 or older resends the entries. From 3.6 on, replication stalls until the primary has a new leader, or etcd-syncer rejoins as a new learner (non-voting member).',
     action:
-      'Run `etcd-syncer status`. If the phase returns to `replicating`, no action is needed. If it does not, restart etcd-syncer with --join and --source-endpoints, so that it rejoins by itself. If you cannot use --join, run `etcdctl move-leader` at the source: a new leader resends the entries.',
+      'Run `etcd-syncer status`. If the phase returns to `replicating`, no action is needed. If it does not, restart etcd-syncer with --join and --source-endpoints, so that it rejoins by itself. If you cannot use --join, run `etcdctl move-leader` at the primary: a new leader resends the entries.',
     effect: 'reported',
     effectText:
-      'etcd-syncer keeps running. With a source on 3.6 or later, it replicates nothing until it has rejoined or the leader has changed',
+      'etcd-syncer keeps running. With a primary on 3.6 or later, it replicates nothing until it has rejoined or the leader has changed',
     appliesTo: APPLIES.learner,
   },
   SNAPSHOT_STALLED: {
-    what: "The source's leader is sending a snapshot on a connection that is dead, and sends nothing else until it notices.",
+    what: "The primary's leader is sending a snapshot on a connection that is dead, and sends nothing else until it notices.",
     why: 'A firewall or a NAT gateway has dropped the connection silently, and etcd sets no timeout for it. The leader waits for up to 15 minutes. Meanwhile it does not compact its raft log, so its memory grows.',
     action:
-      'With --join and --source-endpoints, no action is needed: etcd-syncer replaces its learner (non-voting member), which makes the leader start again. Otherwise restart it with these options, or run `etcdctl move-leader` at the source. If the error repeats, look for a firewall that limits how long a connection may last.',
+      'With --join and --source-endpoints, no action is needed: etcd-syncer replaces its learner (non-voting member), which makes the leader start again. Otherwise restart it with these options, or run `etcdctl move-leader` at the primary. If the error repeats, look for a firewall that limits how long a connection may last.',
     effect: 'reported',
     effectText:
       'etcd-syncer keeps running. It replicates nothing until it has rejoined, or the leader has changed or given up',
     appliesTo: APPLIES.learner,
   },
   PUBLISH_REFUSED: {
-    what: '--publish-name is postponed, so `etcdctl member list` at the source still shows etcd-syncer as unstarted.',
-    why: 'A member of the source does not respond, or an upgrade, downgrade or membership change is in progress; the message says which. Publishing the name now could crash a member that runs a different minor version.',
+    what: '--publish-name is postponed, so `etcdctl member list` at the primary still shows etcd-syncer as unstarted.',
+    why: 'A member of the primary does not respond, or an upgrade, downgrade or membership change is in progress; the message says which. Publishing the name now could crash a member that runs a different minor version.',
     action:
       'No action is needed. Replication does not depend on the name, and etcd-syncer tries again every few seconds.',
     effect: 'reported',
     appliesTo: ['raft'],
   },
   PEER_NOT_DIALED: {
-    what: "No member of the source has connected to etcd-syncer's peer URL.",
-    why: 'DNS, a firewall, a network policy or --listen-peer-urls keeps the members from reaching the URL in --initial-advertise-peer-urls. Replication works for now, but stalls as soon as the source has to send a snapshot.',
+    what: "No member of the primary has connected to etcd-syncer's peer URL.",
+    why: 'DNS, a firewall, a network policy or --listen-peer-urls keeps the members from reaching the URL in --initial-advertise-peer-urls. Replication works for now, but stalls as soon as the primary has to send a snapshot.',
     action:
-      "Run `etcd-syncer status`. If it lists TLS_PEER_REFUSED, fix that: the members do connect, but their certificates are rejected. If it does not, run `curl -v` on etcd-syncer's peer URL from a source member's host, and fix what blocks it. Restart etcd-syncer only if you change its options. If inbound connections are not possible, use --source=watch (docs/watch.md).",
+      "Run `etcd-syncer status`. If it lists TLS_PEER_REFUSED, fix that: the members do connect, but their certificates are rejected. If it does not, run `curl -v` on etcd-syncer's peer URL from a primary member's host, and fix what blocks it. Restart etcd-syncer only if you change its options. If inbound connections are not possible, use --source=watch (docs/watch.md).",
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },

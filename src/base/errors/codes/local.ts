@@ -5,9 +5,9 @@ const FIX_DISK =
   'Run `df -h` on --data-dir. If the disk is full, enlarge it or free space outside that directory. If it is not full, look for disk errors in `dmesg`, and repair the disk. Replication resumes by itself once a full disk has space. If etcd-syncer has exited, restart it: it resumes where it stopped.';
 
 const REBUILD =
-  'Check whether the source is up. If it is down, keep --data-dir; to fail over, follow docs/4-recover/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The destination keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
+  'Check whether the primary is up. If it is down, keep --data-dir; to fail over, follow docs/4-recover/failover.md. If it is up, stop the service, check the disk (`dmesg`), move the contents of --data-dir aside except for `timelines`, and start etcd-syncer. With --source=raft (the default), start it with --join, which can stay set afterwards. The standby keeps its data, and only differences are written. See "The disk is lost" in docs/maintenance.md.';
 const REBUILD_REPLICA =
-  'Check whether the source is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside except for `timelines`, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
+  'Check whether the primary is up. If it is down, keep --data-dir, stop the service, and fail over with `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, check the disk (`dmesg`), run `etcd-syncer leave`, move the contents of --data-dir aside except for `timelines`, and start etcd-syncer with --join. Every member of the standby then receives a new snapshot.';
 
 /**
  * Errors of this process, its host, data directory and ports, and of other instances under --ha.
@@ -24,13 +24,13 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's data directory (--data-dir) cannot be used.",
     why: 'The directory cannot be created, read or written, contains files that etcd-syncer did not write, or lacks data that the command needs. The message says which.',
     action:
-      "If the message quotes a system error, fix the directory's owner, permissions (`ls -ld`) or free space (`df -h`). If it reports unrelated files, choose an empty directory; `run` may then fetch a full snapshot of the source. If it reports missing data, pass the --data-dir that `run` used. Then repeat the command. If that directory is lost and you must fail over, use `etcd-syncer promote --accept-loss --standby-only`.",
+      "If the message quotes a system error, fix the directory's owner, permissions (`ls -ld`) or free space (`df -h`). If it reports unrelated files, choose an empty directory; `run` may then fetch a full snapshot of the primary. If it reports missing data, pass the --data-dir that `run` used. Then repeat the command. If that directory is lost and you must fail over, use `etcd-syncer promote --accept-loss --standby-only`.",
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   DISK_SPACE: {
-    what: "The disk of etcd-syncer's data directory may be too small for its log, its history or a snapshot of the source.",
-    why: "`preflight` found less space than the source's database and write rate call for. Or `run` found less than a promotion needs. The message gives the free and the required space.",
+    what: "The disk of etcd-syncer's data directory may be too small for its log, its history or a snapshot of the primary.",
+    why: "`preflight` found less space than the primary's database and write rate call for. Or `run` found less than a promotion needs. The message gives the free and the required space.",
     action:
       'Enlarge the volume of --data-dir to the size that `etcd-syncer preflight` gives; docs/sizing.md explains that figure. If most of it is for writes, you can lower --log-max-size instead, together with any --history-retention.',
     effect: 'reported',
@@ -73,15 +73,15 @@ export const LOCAL_ERRORS = {
     what: 'This version of etcd-syncer cannot read the log of received entries in --data-dir.',
     why: 'etcd-syncer was downgraded or upgraded to a version with another log format, or did not write the file in the message.',
     action:
-      'If you have just changed etcd-syncer\'s version, go back to the previous one. To stay on this version, make sure that the source is up, and start with an empty --data-dir as in "The disk is lost" in docs/maintenance.md.',
+      'If you have just changed etcd-syncer\'s version, go back to the previous one. To stay on this version, make sure that the primary is up, and start with an empty --data-dir as in "The disk is lost" in docs/maintenance.md.',
     effect: 'stops',
     appliesTo: APPLIES.etcdSource,
   },
   LOG_FULL: {
-    what: "etcd-syncer's log of received entries has reached its size limit, so it accepts no new entries from the source.",
-    why: 'The destination is slow, down or in a rehearsal, so entries have accumulated in --data-dir. A failover now would lose the writes that are still only at the source.',
+    what: "etcd-syncer's log of received entries has reached its size limit, so it accepts no new entries from the primary.",
+    why: 'The standby is slow, down or in a rehearsal, so entries have accumulated in --data-dir. A failover now would lose the writes that are still only at the primary.',
     action:
-      'End any rehearsal with `etcd-syncer promote --undo`. Otherwise, run `etcdctl --endpoints=DESTINATION endpoint health`, and get the destination working again. Leave etcd-syncer running: it resumes by itself. If the outage will last and the disk of --data-dir has room, restart etcd-syncer with a higher --log-max-size.',
+      'End any rehearsal with `etcd-syncer promote --undo`. Otherwise, run `etcdctl --endpoints=DESTINATION endpoint health`, and get the standby working again. Leave etcd-syncer running: it resumes by itself. If the outage will last and the disk of --data-dir has room, restart etcd-syncer with a higher --log-max-size.',
     actionIn: {
       replica:
         "Find the standby's members that are down or behind in `etcd-syncer status`, and get a majority working again. Leave etcd-syncer running: it resumes by itself. If the outage will last, enlarge the disk of --data-dir or, if it has room, restart etcd-syncer with a higher --log-max-size.",
@@ -90,14 +90,14 @@ export const LOCAL_ERRORS = {
     appliesTo: APPLIES.etcdSource,
   },
   STATE_WRITE: {
-    what: "etcd-syncer cannot write its copy of the source's data in --data-dir.",
+    what: "etcd-syncer cannot write its copy of the primary's data in --data-dir.",
     why: 'The disk that holds --data-dir is full or has failed. The message quotes the error.',
     action: FIX_DISK,
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   STATE_DAMAGED: {
-    what: "etcd-syncer's copy of the source's data in --data-dir is damaged.",
+    what: "etcd-syncer's copy of the primary's data in --data-dir is damaged.",
     why: 'The disk lost or changed data, or a file was truncated. The message says what cannot be read.',
     action: REBUILD,
     actionIn: {
@@ -107,26 +107,26 @@ export const LOCAL_ERRORS = {
     appliesTo: APPLIES.always,
   },
   STATE_FORMAT: {
-    what: "etcd-syncer's copy of the source's data in --data-dir was written by another version, or with another --source.",
+    what: "etcd-syncer's copy of the primary's data in --data-dir was written by another version, or with another --source.",
     why: "etcd-syncer's version or --source has changed since the directory was last used. The message says which.",
     action:
-      'If the message names a format version, go back to the etcd-syncer version that ran before. If it names --source, restart with the value that the directory was written with. To keep the new version or --source, make sure that the source is up, and start with an empty --data-dir as in "The disk is lost" in docs/maintenance.md.',
+      'If the message names a format version, go back to the etcd-syncer version that ran before. If it names --source, restart with the value that the directory was written with. To keep the new version or --source, make sure that the primary is up, and start with an empty --data-dir as in "The disk is lost" in docs/maintenance.md.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
   STATE_BEHIND_CHECKPOINT: {
-    what: "etcd-syncer's data directory is older than the destination's data, and the log entries in between are gone.",
+    what: "etcd-syncer's data directory is older than the standby's data, and the log entries in between are gone.",
     why: '--data-dir, or part of it, was restored from an older copy.',
     action:
-      'Check whether the source is up. If it is down, keep --data-dir; to fail over, use `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, move the contents of --data-dir aside except for `timelines`, and start etcd-syncer with --join. The destination keeps its data. If you cannot use --join, first remove etcd-syncer from the source (`etcdctl member remove ID`), and add it again with --learner and the same peer URL.',
+      'Check whether the primary is up. If it is down, keep --data-dir; to fail over, use `etcd-syncer promote --accept-loss --standby-only`. If it is up, stop the service, move the contents of --data-dir aside except for `timelines`, and start etcd-syncer with --join. The standby keeps its data. If you cannot use --join, first remove etcd-syncer from the primary (`etcdctl member remove ID`), and add it again with --learner and the same peer URL.',
     effect: 'stops',
     appliesTo: ['raft'],
   },
   HISTORY_SUPERSEDED: {
     what: "etcd-syncer's data directory is out of date, because `etcd-syncer resync` was run.",
-    why: "An operator chose to overwrite the destination with the source's current data, typically after the source was restored from a backup. The directory still holds the data from before.",
+    why: "An operator chose to overwrite the standby with the primary's current data, typically after the primary was restored from a backup. The directory still holds the data from before.",
     action:
-      'If `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the source is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the source is lost, do not start `run`: use `etcd-syncer promote --accept-loss --standby-only`.',
+      'If `run` reported this, no action is needed: it empties its directory and resynchronizes by itself. If `promote` or `bootstrap` failed with it and the primary is up, start `run` and wait until `etcd-syncer status` shows `replicating`; then repeat `promote` (`bootstrap` is no longer needed). If the primary is lost, do not start `run`: use `etcd-syncer promote --accept-loss --standby-only`.',
     effect: 'reported',
     effectText: '`run` reports it and continues',
     exception:
@@ -135,7 +135,7 @@ export const LOCAL_ERRORS = {
   },
   STANDBY_BEHIND: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) needs entries that the active instance no longer has.',
-    why: 'The passive instance is new or was down for a long time, or the active instance has since received a snapshot from the source. The standby cluster is not affected.',
+    why: 'The passive instance is new or was down for a long time, or the active instance has since received a snapshot from the primary. The standby cluster is not affected.',
     action:
       "No action is needed: the passive instance copies the active one's data by itself. If STANDBY_COLD or STANDBY_EARLY follows, check that both instances have free space in --data-dir (`df -h`).",
     effect: 'retried',
@@ -143,7 +143,7 @@ export const LOCAL_ERRORS = {
   },
   STANDBY_COLD: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot load data from the active instance.',
-    why: "The passive instance lacks the disk space for a copy of the data, cannot read the copy's format during an upgrade, or the active instance has failed. The message says which. The passive instance can still take over, but more slowly, because it may first fetch a snapshot from the source.",
+    why: "The passive instance lacks the disk space for a copy of the data, cannot read the copy's format during an upgrade, or the active instance has failed. The message says which. The passive instance can still take over, but more slowly, because it may first fetch a snapshot from the primary.",
     action:
       "If the message mentions disk space, free some in the passive instance's --data-dir. If it mentions a format version, finish upgrading all instances. For any other cause, look for errors in `etcd-syncer status` on the active instance. The passive instance retries by itself.",
     effect: 'retried',
@@ -159,7 +159,7 @@ export const LOCAL_ERRORS = {
   },
   STANDBY_EARLY: {
     what: 'A passive instance (a spare etcd-syncer process under --ha) cannot get data from the active instance at the moment.',
-    why: 'The active instance is busy after a takeover, is writing a snapshot to the destination, lacks the disk space to copy its data, or is shutting down. If the message says "not active", the request reached another passive instance.',
+    why: 'The active instance is busy after a takeover, is writing a snapshot to the standby, lacks the disk space to copy its data, or is shutting down. If the message says "not active", the request reached another passive instance.',
     action:
       "If the message mentions disk space, free some in the active instance's --data-dir. For any other cause, wait: the passive instance retries by itself. If the error still repeats once `etcd-syncer status` on the active instance shows `replicating`, make sure that each --instance-url reaches its own instance, and not a load balancer.",
     effect: 'retried',
@@ -189,7 +189,7 @@ export const LOCAL_ERRORS = {
     what: "etcd-syncer's peer port does not use TLS, although peer certificates are configured.",
     why: 'Every URL in --listen-peer-urls starts with http://, so the port accepts messages from any client without authentication.',
     action:
-      'If a proxy in front of etcd-syncer terminates TLS, no action is needed. If there is none, use https:// in --listen-peer-urls and --initial-advertise-peer-urls, and set --peer-cert-file, --peer-key-file and --peer-trusted-ca-file. If `etcdctl member list` at the source already shows etcd-syncer with an http:// URL, stop the service and remove that member; never use `member update`, which can make it a voter. Then start etcd-syncer with --join and --source-endpoints.',
+      'If a proxy in front of etcd-syncer terminates TLS, no action is needed. If there is none, use https:// in --listen-peer-urls and --initial-advertise-peer-urls, and set --peer-cert-file, --peer-key-file and --peer-trusted-ca-file. If `etcdctl member list` at the primary already shows etcd-syncer with an http:// URL, stop the service and remove that member; never use `member update`, which can make it a voter. Then start etcd-syncer with --join and --source-endpoints.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
@@ -228,16 +228,16 @@ export const LOCAL_ERRORS = {
     appliesTo: APPLIES.learner,
   },
   TLS_PEER_CERTIFICATE: {
-    what: "The source's members will reject etcd-syncer's peer certificate when they connect to it.",
-    why: "The certificate lacks the serverAuth key usage, has a key type that the members' cipher suites exclude, or does not name the host of etcd-syncer's peer URL. Replication works for now, but stalls as soon as the source has to send a snapshot.",
+    what: "The primary's members will reject etcd-syncer's peer certificate when they connect to it.",
+    why: "The certificate lacks the serverAuth key usage, has a key type that the members' cipher suites exclude, or does not name the host of etcd-syncer's peer URL. Replication works for now, but stalls as soon as the primary has to send a snapshot.",
     action:
       'Reissue --peer-cert-file with serverAuth and clientAuth, and the key type that the members have. Its alternative names must include the host in --initial-advertise-peer-urls, and the address that members see etcd-syncer connect from. etcd-syncer reloads the file without a restart.',
     effect: 'reported',
     appliesTo: APPLIES.learner,
   },
   REPLICATION_STALLED: {
-    what: 'The source is ahead, and the destination has made no progress for 20 s (2 min during a snapshot).',
-    why: 'Either the changes do not arrive from the source, or the destination does not confirm them. The message says which, and names the last error.',
+    what: 'The primary is ahead, and the standby has made no progress for 20 s (2 min during a snapshot).',
+    why: 'Either the changes do not arrive from the primary, or the standby does not confirm them. The message says which, and names the last error.',
     action:
       'Take the latest other error code from `etcd-syncer status`, and follow `etcd-syncer explain CODE`. If there is none, test both sides with `etcd-syncer preflight`, which also finds an MTU black hole (at ZooKeeper, only with --source-client-endpoints). Leave etcd-syncer running: it resumes by itself once the cause is fixed. A failover now would lose the missing changes.',
     effect: 'reported',

@@ -3,7 +3,7 @@ import { COMPARE_DATA, EMPTY_STANDBY } from './common-advice.ts';
 import type { ErrorSection } from './description.ts';
 
 const UNSTARTED_FAILBACK =
-  'Start the promoted cluster, and the failback continues. If that cluster is lost for good, run `etcd-syncer failback --abort`, and move the clients to the old source, which still has all its data.';
+  'Start the promoted cluster, and the failback continues. If that cluster is lost for good, run `etcd-syncer failback --abort`, and move the clients to the old primary, which still has all its data.';
 
 /**
  * Errors of the standby cluster in replica mode, where etcd-syncer is its raft leader. Published
@@ -20,7 +20,7 @@ export const REPLICA_ERRORS = {
   },
   ADOPTION_WAITING: {
     what: 'etcd-syncer cannot make the destination a standby yet.',
-    why: 'A member of the destination is not running, the source is empty too, or another instance is adopting the cluster.',
+    why: 'A member of the destination is not running, the primary is empty too, or another instance is adopting the cluster.',
     action:
       'Do what the message says, or start the members that it names. `run` continues by itself; repeat any other command.',
     effect: 'retried',
@@ -59,10 +59,10 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_VERSION: {
-    what: '--mode=replica does not support this combination of etcd versions at the source and the standby.',
-    why: "Both clusters must run etcd 3.5, 3.6 or 3.7, and the standby must run the source's minor version or the next one. With auth enabled, the standby needs 3.5.6 or later.",
+    what: '--mode=replica does not support this combination of etcd versions at the primary and the standby.',
+    why: "Both clusters must run etcd 3.5, 3.6 or 3.7, and the standby must run the primary's minor version or the next one. With auth enabled, the standby needs 3.5.6 or later.",
     action:
-      "Compare the versions with `etcdctl endpoint status` on both clusters. Run the standby on the source's minor version or the next one, with a current patch release, then start etcd-syncer again. If that is not possible, or the source runs 3.4, use --mode=mirror.",
+      "Compare the versions with `etcdctl endpoint status` on both clusters. Run the standby on the primary's minor version or the next one, with a current patch release, then start etcd-syncer again. If that is not possible, or the primary runs 3.4, use --mode=mirror.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
@@ -70,20 +70,20 @@ export const REPLICA_ERRORS = {
     what: 'etcd-syncer rejected `etcdctl downgrade` at the standby. Replication is not affected.',
     why: "etcd's downgrade procedure is carried out by the cluster's leader, and at a standby that is etcd-syncer, which only raises the cluster version.",
     action:
-      'Do not start the older etcd on the members\' current data directories. While the source is healthy, reseed them on the older release, as in "Roll back an upgrade" in docs/replica-mode.md.',
+      'Do not start the older etcd on the members\' current data directories. While the primary is healthy, reseed them on the older release, as in "Roll back an upgrade" in docs/replica-mode.md.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_PATCH_FIRST: {
     what: 'A member of the standby runs an etcd release that cannot be sent a snapshot while auth is enabled. If it falls behind or loses its disk, it cannot catch up.',
-    why: 'Before 3.5.6, etcd does not restore its auth state correctly from a snapshot, and then rejects writes that the source accepted.',
+    why: 'Before 3.5.6, etcd does not restore its auth state correctly from a snapshot, and then rejects writes that the primary accepted.',
     action:
       "Restart the standby's members, one at a time, on the latest etcd 3.5 release. Leave etcd-syncer running.",
     effect: 'retried',
     appliesTo: ['replica'],
   },
   STANDBY_RELEASE_DIFFERS: {
-    what: 'The etcd versions of the source and the standby may apply some requests differently.',
+    what: 'The etcd versions of the primary and the standby may apply some requests differently.',
     why: 'Between these releases, etcd changed which requests it rejects for lack of permission or space. If that ever makes the data differ, replication stops at the next compaction with STANDBY_DIVERGED.',
     action:
       'If an upgrade is in progress, finish it. If none is, plan to run the same etcd release on both sides; `etcdctl endpoint status` shows the releases. Leave etcd-syncer running.',
@@ -92,21 +92,21 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_OTHER_SOURCE: {
     what: 'The standby cluster holds data from a different source, so etcd-syncer does not overwrite it.',
-    why: 'An option points to the wrong cluster, another etcd-syncer filled the standby, or the source was recreated.',
-    action: `Check that --source-endpoints and --dest-endpoints (or --standby-peers) name the right clusters, and correct them if not. If the source was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
+    why: 'An option points to the wrong cluster, another etcd-syncer filled the standby, or the primary was recreated.',
+    action: `Check that --source-endpoints and --dest-endpoints (or --standby-peers) name the right clusters, and correct them if not. If the primary was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_AHEAD: {
-    what: 'The standby cluster has revisions that the source does not have, so etcd-syncer does not overwrite it.',
-    why: 'The source was restored from a backup or has lost its latest writes, and the standby may hold the only copy. Less often, a member of the standby applied an entry that it should not have.',
-    action: `Ask the source's operators whether it was restored or lost data; if so, the standby has writes that the source lacks. To see them, ${COMPARE_DATA}. To keep the standby's data, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. To keep the source's, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
+    what: 'The standby cluster has revisions that the primary does not have, so etcd-syncer does not overwrite it.',
+    why: 'The primary was restored from a backup or has lost its latest writes, and the standby may hold the only copy. Less often, a member of the standby applied an entry that it should not have.',
+    action: `Ask the primary's operators whether it was restored or lost data; if so, the standby has writes that the primary lacks. To see them, ${COMPARE_DATA}. To keep the standby's data, disable etcd-syncer and run \`etcd-syncer promote --accept-loss --standby-only\`. To keep the primary's, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_SNAPSHOT_OLD: {
-    what: 'A snapshot of the source was not sent to the standby, because it is older than data that clients may already have read.',
-    why: 'The source member that provided the snapshot lags behind the other members, or is partitioned from them.',
+    what: 'A snapshot of the primary was not sent to the standby, because it is older than data that clients may already have read.',
+    why: 'The primary member that provided the snapshot lags behind the other members, or is partitioned from them.',
     action:
       'No action is needed for a single occurrence: etcd-syncer requests another snapshot within a minute. If the error repeats, find the lagging member with `etcdctl --endpoints=SOURCE endpoint status --cluster`, and repair it, or restart etcd-syncer with only the other members in --source-endpoints.',
     effect: 'retried',
@@ -121,18 +121,18 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_UNCOMPARED: {
-    what: 'etcd-syncer could not compare the revisions or hashes of source and standby. Until it succeeds, a difference would go undetected.',
-    why: 'A peer URL of the source or the standby does not answer requests for /members/hashkv, or the source does not serve reads at --source-endpoints.',
+    what: 'etcd-syncer could not compare the revisions or hashes of the primary and the standby. Until it succeeds, a difference would go undetected.',
+    why: 'A peer URL of the primary or the standby does not answer requests for /members/hashkv, or the primary does not serve reads at --source-endpoints.',
     action:
-      "After a start or a switchover, wait a few seconds for the first check. If the message has a URL, test it from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the source advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/networks.md).",
+      "After a start or a switchover, wait a few seconds for the first check. If the message has a URL, test it from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the primary advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/networks.md).",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_DIFFERS: {
-    what: "A member of the standby has applied the source's entries, but has another revision or hash. Replication continues and a failover is possible, but it would not give clients the source's data.",
+    what: "A member of the standby has applied the primary's entries, but has another revision or hash. Replication continues and a failover is possible, but it would not give clients the primary's data.",
     why: 'The clusters run etcd releases that check permissions differently (`STANDBY_RELEASE_DIFFERS`), or a database is corrupt.',
     action:
-      'Run the same etcd release on both sides, and check the source with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/replica-mode.md). It receives a snapshot, and the error clears once all hashes match.',
+      'Run the same etcd release on both sides, and check the primary with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/replica-mode.md). It receives a snapshot, and the error clears once all hashes match.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -146,31 +146,31 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_CLIENT_PORT: {
     what: "etcd-syncer cannot use a standby member's client port with the root role. It cannot read that member's revision, quota and alarms. If this affects all members, a failover cannot cancel open watches, whose clients then keep objects that were lost.",
-    why: "A firewall blocks the member's advertised client URL, or the member accepts none of etcd-syncer's certificates, or neither the certificate nor the source's login has the root role.",
+    why: "A firewall blocks the member's advertised client URL, or the member accepts none of etcd-syncer's certificates, or neither the certificate nor the primary's login has the root role.",
     action:
       "Open the standby's client ports to etcd-syncer. If they need other URLs or certificates, set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key, and restart etcd-syncer.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_FORWARDS: {
-    what: "Writes at the standby are forwarded to the source, which trusts the user name in them. Access to a standby member's peer port, or a root certificate that the standby accepts, therefore grants root at the source.",
+    what: "Writes at the standby are forwarded to the primary, which trusts the user name in them. Access to a standby member's peer port, or a root certificate that the standby accepts, therefore grants root at the primary.",
     why: '--forward-writes is set, or a switchover or failback has turned it on.',
     action:
-      "Protect the standby's client and peer ports as you protect the source's, or restart etcd-syncer with --forward-writes=false.",
+      "Protect the standby's client and peer ports as you protect the primary's, or restart etcd-syncer with --forward-writes=false.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_KEEPALIVES: {
-    what: "etcd-syncer cannot forward keepalives or writes to the source's leader; the message says which. The leases of the standby's clients will expire, or their writes time out.",
-    why: "A firewall blocks new connections to the leader's peer URLs, a proxy does not pass the paths /leases and /raft, or the link to the source is overloaded.",
+    what: "etcd-syncer cannot forward keepalives or writes to the primary's leader; the message says which. The leases of the standby's clients will expire, or their writes time out.",
+    why: "A firewall blocks new connections to the leader's peer URLs, a proxy does not pass the paths /leases and /raft, or the link to the primary is overloaded.",
     action:
-      'Make a peer URL of every source member reachable from etcd-syncer, or move the clients to the source.',
+      'Make a peer URL of every primary member reachable from etcd-syncer, or move the clients to the primary.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_INDEX_GAP: {
     what: "The clusters' raft indexes differ. A client that takes a simple token to the cluster with the lower index gets no response, and so does not log in again. JWTs and client certificates are unaffected.",
-    why: "Logins and health checks at the standby raise only its index. etcd-syncer raises the source's index only while it forwards writes, and at a limited rate.",
+    why: "Logins and health checks at the standby raise only its index. etcd-syncer raises the primary's index only while it forwards writes, and at a limited rate.",
     action:
       'Restart the clients that you move, or run etcd with JWTs. A lower index at the standby is raised automatically, unless the gap exceeds 50 million: in that case, stop etcd-syncer, delete standby.json in its data directory, and restart it to reseed the standby.',
     effect: 'reported',
@@ -178,17 +178,17 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_ALARM: {
     what: "A CORRUPT alarm makes the cluster's members reject all reads and writes.",
-    why: 'The source raised the alarm, and the standby inherits its alarms.',
+    why: 'The primary raised the alarm, and the standby inherits its alarms.',
     action:
       "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`, and replace the member that differs. Then run `etcdctl --endpoints=SOURCE alarm disarm`, which also clears the standby's alarm.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
   STANDBY_SPACE: {
-    what: "A member of the standby has a lower quota than the source's members, or has exceeded its quota.",
+    what: "A member of the standby has a lower quota than the primary's members, or has exceeded its quota.",
     why: "That member's --quota-backend-bytes is too low. Replication continues, but a standby that is over its quota rejects writes after a failover.",
     action:
-      "Restart the standby member in the message with the source's --quota-backend-bytes. The source's metric `etcd_server_quota_backend_bytes` shows the value. Leave etcd-syncer running. No `etcdctl alarm disarm` is needed, because etcd-syncer keeps the standby's members from raising NOSPACE.",
+      "Restart the standby member in the message with the primary's --quota-backend-bytes. The primary's metric `etcd_server_quota_backend_bytes` shows the value. Leave etcd-syncer running. No `etcdctl alarm disarm` is needed, because etcd-syncer keeps the standby's members from raising NOSPACE.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
@@ -202,7 +202,7 @@ export const REPLICA_ERRORS = {
   },
   SWITCHOVER_PORTS: {
     what: 'The ports for a switchover are too few, or unusable. Replication and `promote` do not need them.',
-    why: 'A switchover adds virtual members to the source: one more than it has voting members, each with a port of etcd-syncer that the source can reach.',
+    why: 'A switchover adds virtual members to the primary: one more than it has voting members, each with a port of etcd-syncer that the primary can reach.',
     action:
       'If you want to use `etcd-syncer switchover`, widen or move --virtual-member-ports, or correct the --switchover-* URLs that override it, and restart etcd-syncer. Otherwise, do nothing.',
     effect: 'reported',
@@ -210,7 +210,7 @@ export const REPLICA_ERRORS = {
   },
   SWITCHOVER_REFUSED: {
     what: 'etcd-syncer refused a `switchover` command, and changed nothing.',
-    why: 'A switchover needs two healthy clusters and free ports for the virtual members that it adds to the source. `--abort` and `--force` apply only at certain steps.',
+    why: 'A switchover needs two healthy clusters and free ports for the virtual members that it adds to the primary. `--abort` and `--force` apply only at certain steps.',
     action:
       'Do what the message says for each reason, and repeat the command. `etcd-syncer switchover --dry-run` lists the reasons without changing anything.',
     effect: 'reported',
@@ -227,7 +227,7 @@ export const REPLICA_ERRORS = {
   },
   SWITCHOVER_FAILED: {
     what: 'A switchover was rolled back. Both clusters have their previous roles, and no write was lost.',
-    why: "A member failed or was too slow, the source's members could not connect to --virtual-member-ports, etcd-syncer was restarted, or an operator aborted it. The message says which.",
+    why: "A member failed or was too slow, the primary's members could not connect to --virtual-member-ports, etcd-syncer was restarted, or an operator aborted it. The message says which.",
     action:
       'Fix the cause in the message, and run `etcd-syncer switchover` again. Replication continues meanwhile.',
     effect: 'reported',
@@ -237,37 +237,37 @@ export const REPLICA_ERRORS = {
     what: 'The command was refused because a switchover is in progress.',
     why: 'A switchover usually ends within seconds, but it waits if a cluster has lost most of its members.',
     action:
-      'Run `etcd-syncer status` to see what the switchover is waiting for, and start the members that are down. To roll it back instead, run `etcd-syncer switchover --abort`. If that is too late and the source is down for good, run `etcd-syncer switchover --force`.',
+      'Run `etcd-syncer status` to see what the switchover is waiting for, and start the members that are down. To roll it back instead, run `etcd-syncer switchover --abort`. If that is too late and the primary is down for good, run `etcd-syncer switchover --force`.',
     effect: 'reported',
     appliesTo: ['replica'],
   },
   FAILBACK_REFUSED: {
     what: 'etcd-syncer refused a `failback` command, and changed nothing.',
-    why: 'A failback needs an etcd source, a finished promotion, and root access to both clusters. In replica mode, it also needs all their members, and free ports for the virtual members that it adds to the old source. `--abort` applies until the old source is being overwritten.',
+    why: 'A failback needs an etcd source, a finished promotion, and root access to both clusters. In replica mode, it also needs all their members, and free ports for the virtual members that it adds to the old primary. `--abort` applies until the old primary is being overwritten.',
     action:
       'Do what the message says for each reason, and repeat the command. `etcd-syncer failback --dry-run` lists the reasons without changing anything. If you restart etcd-syncer to change an option, add --after-promote.',
     effect: 'reported',
     appliesTo: APPLIES.always,
   },
   FAILBACK_FAILED: {
-    what: 'A failback failed, or was rolled back. The old source has all its data, and accepts writes.',
-    why: "A member failed, the disk of --data-dir is too small, or another command interfered. In replica mode, the old source's members may also be unable to connect to --virtual-member-ports, or the promoted cluster may have lost data. The message says which.",
+    what: 'A failback failed, or was rolled back. The old primary has all its data, and accepts writes.',
+    why: "A member failed, the disk of --data-dir is too small, or another command interfered. In replica mode, the old primary's members may also be unable to connect to --virtual-member-ports, or the promoted cluster may have lost data. The message says which.",
     action:
-      'Keep clients away from the old source, fix the cause in the message, and run `etcd-syncer failback` again. If you restart etcd-syncer to change an option, add --after-promote.',
+      'Keep clients away from the old primary, fix the cause in the message, and run `etcd-syncer failback` again. If you restart etcd-syncer to change an option, add --after-promote.',
     effect: 'reported',
     appliesTo: APPLIES.etcdSource,
   },
   FAILBACK_UNDER_WAY: {
     what: 'The command was refused because a failback is in progress.',
-    why: "The old source is being saved or overwritten, so it does not have the promoted cluster's data yet.",
+    why: "The old primary is being saved or overwritten, so it does not have the promoted cluster's data yet.",
     action:
-      'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back. If the promoted cluster is lost for good after that, stop etcd-syncer. Then run `etcd-syncer release` at the old source: see "If a failback is interrupted" in docs/4-recover/failback.md.',
+      'Run `etcd-syncer failback` to follow it and see what it is waiting for, and start the members that are down. Until the data is saved, `etcd-syncer failback --abort` rolls it back. If the promoted cluster is lost for good after that, stop etcd-syncer. Then run `etcd-syncer release` at the old primary: see "If a failback is interrupted" in docs/4-recover/failback.md.',
     actionIn: { raft: UNSTARTED_FAILBACK, watch: UNSTARTED_FAILBACK },
     effect: 'reported',
     appliesTo: ['raft', 'watch', 'replica'],
   },
   STANDBY_INDEPENDENT: {
-    what: "A standby member runs as an independent cluster. It lacks the source's data, and any writes that it accepts never reach the source.",
+    what: "A standby member runs as an independent cluster. It lacks the primary's data, and any writes that it accepts never reach the primary.",
     why: 'It was started with an empty data directory and an --initial-cluster without the virtual members, such as the one that it had before a switchover.',
     action:
       "If the whole standby is empty, `run` adopts it again, unless --standby-peers and --standby-listen-peer-urls are both set. Otherwise stop the member now, and move its data directory aside: it holds any writes that clients made there. Start it with an --initial-cluster that includes the virtual members, as under 'Recover a lost disk' in docs/replica-mode.md. Then restart its clients.",
@@ -300,7 +300,7 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_BEGINS_ANEW: {
-    what: "etcd-syncer is sending a new snapshot to every member of the standby. Until it is installed, the standby lacks the source's recent writes.",
+    what: "etcd-syncer is sending a new snapshot to every member of the standby. Until it is installed, the standby lacks the primary's recent writes.",
     why: 'The standby has entries that etcd-syncer has no record of: its --data-dir is an old copy, or another etcd-syncer has led the standby.',
     action:
       'Leave this etcd-syncer running, and avoid a failover until `etcd-syncer status` shows `replicating`. If a second etcd-syncer uses the same standby, stop that one. To avoid a repeat, never restore --data-dir from a backup.',
@@ -311,20 +311,20 @@ export const REPLICA_ERRORS = {
     what: 'The standby cluster no longer has etcd-syncer among its members, so replication to it has ended.',
     why: 'A failover or switchover made the standby independent (`etcd-syncer promote` or `etcd --force-new-cluster`), or etcd-syncer was removed there with `etcdctl member remove`.',
     action:
-      'Do not erase the standby: clients may be using it. After `etcd-syncer promote`, start etcd-syncer with --after-promote, so that it watches the old source, and run `etcd-syncer failback` once that is back. If the standby was made independent in another way, disable the etcd-syncer service, so that it is not restarted. If the source still needs a standby, create a new one as in "Set up the standby" in docs/replica-mode.md.',
+      'Do not erase the standby: clients may be using it. After `etcd-syncer promote`, start etcd-syncer with --after-promote, so that it watches the old primary, and run `etcd-syncer failback` once that is back. If the standby was made independent in another way, disable the etcd-syncer service, so that it is not restarted. If the primary still needs a standby, create a new one as in "Set up the standby" in docs/replica-mode.md.',
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_DIVERGED: {
-    what: 'A member of the standby holds different data than the source at the same revision, so replication has stopped.',
+    what: 'A member of the standby holds different data than the primary at the same revision, so replication has stopped.',
     why: 'Either side has a corrupt database, an etcd 3.5 member restarted while an alarm was raised, or etcd-syncer has a bug.',
     action:
-      "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. If its members differ, replace the faulty one first. Once they agree, run `etcd-syncer adopt --overwrite=CLUSTER_ID`, which saves the standby's data. Then restart etcd-syncer, which overwrites every member of the standby with the source's data. A restart alone does not clear the error. Please report the incident.",
+      "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. If its members differ, replace the faulty one first. Once they agree, run `etcd-syncer adopt --overwrite=CLUSTER_ID`, which saves the standby's data. Then restart etcd-syncer, which overwrites every member of the standby with the primary's data. A restart alone does not clear the error. Please report the incident.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
   STANDBY_SOURCE_DIVIDED: {
-    what: "The source's members hold different data. The standby matches one of them.",
+    what: "The primary's members hold different data. The standby matches one of them.",
     why: "A member's database is corrupt, or the members applied a transaction differently, which etcd up to 3.6 can do if it contains a rejected read.",
     action:
       "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster` to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. Leave etcd-syncer running.",
@@ -332,10 +332,10 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_ENTRY: {
-    what: "The source's log has an entry that etcd-syncer does not recognize, and that could crash the standby's members.",
-    why: 'The source runs a newer etcd than this version of etcd-syncer supports, or its log is corrupt. The standby has not received the entry.',
+    what: "The primary's log has an entry that etcd-syncer does not recognize, and that could crash the standby's members.",
+    why: 'The primary runs a newer etcd than this version of etcd-syncer supports, or its log is corrupt. The standby has not received the entry.',
     action:
-      "Compare the source's version (`etcdctl --endpoints=SOURCE endpoint status`) with docs/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, report a bug with the message.",
+      "Compare the primary's version (`etcdctl --endpoints=SOURCE endpoint status`) with docs/limits.md. If it is newer, upgrade etcd-syncer and start it again. If it is supported, report a bug with the message.",
     effect: 'stops',
     appliesTo: ['replica'],
   },

@@ -46,7 +46,7 @@ export const ZOOKEEPER_ERRORS = {
     what: "etcd-syncer's copy of the ZooKeeper tree no longer matches the ensemble.",
     why: 'The ensemble was restored from a backup or replaced, or etcd-syncer has a bug. The message says whether a digest differs or a transaction is missing.',
     action:
-      'Leave etcd-syncer running, and watch `etcd-syncer status`. It fetches a snapshot and makes the destination match the ensemble, unless it finds that the ensemble has lost replicated transactions: then it stops with SOURCE_HISTORY_DIVERGED. If that code or ZOOKEEPER_DIGEST_MISMATCH appears, follow `etcd-syncer explain CODE`. If the phase returns to `replicating` without them, no action is needed.',
+      'Leave etcd-syncer running, and watch `etcd-syncer status`. It fetches a snapshot and makes the standby match the ensemble, unless it finds that the ensemble has lost replicated transactions: then it stops with SOURCE_HISTORY_DIVERGED. If that code or ZOOKEEPER_DIGEST_MISMATCH appears, follow `etcd-syncer explain CODE`. If the phase returns to `replicating` without them, no action is needed.',
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
@@ -54,7 +54,7 @@ export const ZOOKEEPER_ERRORS = {
     what: "The ZooKeeper leader's digest (its checksum of the tree) differs from that of etcd-syncer's copy, even after a new snapshot. Replication continues without digest verification.",
     why: "A path has non-ASCII characters and the servers' JVM does not default to UTF-8, or the leader's digest has drifted from its own tree.",
     action:
-      'Verify the destination with `etcd-syncer check`. If it finds no differences, the data is intact; if it finds some, report a bug. To restore digest verification, restart the ZooKeeper servers one at a time with `-Dfile.encoding=UTF-8`. etcd-syncer needs no restart.',
+      'Verify the standby with `etcd-syncer check`. If it finds no differences, the data is intact; if it finds some, report a bug. To restore digest verification, restart the ZooKeeper servers one at a time with `-Dfile.encoding=UTF-8`. etcd-syncer needs no restart.',
     effect: 'reported',
     appliesTo: ['zookeeper'],
   },
@@ -89,10 +89,10 @@ export const ZOOKEEPER_ERRORS = {
     appliesTo: ['zookeeper'],
   },
   ZOOKEEPER_LEFT: {
-    what: 'etcd-syncer disconnected from ZooKeeper because too many changes are waiting for the destination.',
-    why: 'The destination is down, slow or in a rehearsal, and 64 MB of transactions are queued in memory. If only --source-client-endpoints is set, etcd-syncer reads the tree as an ordinary client, and also disconnects when more than 32 MB change before it can read them.',
+    what: 'etcd-syncer disconnected from ZooKeeper because too many changes are waiting for the standby.',
+    why: 'The standby is down, slow or in a rehearsal, and 64 MB of transactions are queued in memory. If only --source-client-endpoints is set, etcd-syncer reads the tree as an ordinary client, and also disconnects when more than 32 MB change before it can read them.',
     action:
-      "End any rehearsal with `etcd-syncer promote --undo`. Otherwise, run `etcdctl --endpoints=DESTINATION endpoint health`, and get the destination working again. Leave etcd-syncer running: it reconnects by itself and fetches what it missed. If this repeats and the message says that nodes change too fast, restart etcd-syncer with the servers' quorum ports (`host:2888` for each `server.N=host:2888:3888` in zoo.cfg) in --source-endpoints. If it says that changes are queued, the destination is too slow: check its disks and load, or replicate less with --exclude-prefix.",
+      "End any rehearsal with `etcd-syncer promote --undo`. Otherwise, run `etcdctl --endpoints=DESTINATION endpoint health`, and get the standby working again. Leave etcd-syncer running: it reconnects by itself and fetches what it missed. If this repeats and the message says that nodes change too fast, restart etcd-syncer with the servers' quorum ports (`host:2888` for each `server.N=host:2888:3888` in zoo.cfg) in --source-endpoints. If it says that changes are queued, the standby is too slow: check its disks and load, or replicate less with --exclude-prefix.",
     effect: 'retried',
     appliesTo: ['zookeeper'],
   },
@@ -106,7 +106,7 @@ export const ZOOKEEPER_ERRORS = {
   },
   ZOOKEEPER_UNKNOWN: {
     what: 'The ZooKeeper ensemble sent data that this version of etcd-syncer cannot decode.',
-    why: 'The servers run a release newer than 3.9, or the data is corrupt. The destination stays at the previous transaction.',
+    why: 'The servers run a release newer than 3.9, or the data is corrupt. The standby stays at the previous transaction.',
     action: `Look up the servers' release with ${SRVR}. If it is newer than 3.9, upgrade etcd-syncer and restart it. If it is not, or no newer etcd-syncer exists, report a bug with the message and the release.`,
     effect: 'stops',
     appliesTo: ['zookeeper'],

@@ -20,5 +20,5 @@ export interface AuditStatus {
 export function describeChangedKeys({ changed_keys, examples }: AuditStatus): string {
   const names = examples.map(key => JSON.stringify(key)).join(', ');
   const some = changed_keys > examples.length ? 'such as ' : '';
-  return `another client has changed or deleted ${formatCountOf(changed_keys, 'replicated key')} at the destination (${some}${names})`;
+  return `another client has changed or deleted ${formatCountOf(changed_keys, 'replicated key')} at the standby (${some}${names})`;
 }

@@ -25,3 +25,8 @@ export interface MemberLists {
   readonly source: MemberList;
   readonly destination: MemberList;
 }
+
+/** Returns the ID if the member's name is not known. */
+export function standbyMemberName(lists: MemberLists | undefined, id: string): string {
+  return lists?.destination.members.find(member => member.id === id)?.name || id;
+}

@@ -1,6 +1,6 @@
-import { formatCountOf } from '../../../base/util/units.ts';
+import { formatCountOf, formatTime } from '../../../base/util/units.ts';
 
-/** Each completes the sentence "The old source ...". */
+/** Each completes the sentence "The old primary ...". */
 export const OLD_SOURCE_STATES = {
   unreachable: 'is not responding',
   fenced: 'refuses writes',
@@ -58,6 +58,7 @@ const GAPS_SHOWN = 3;
 
 interface OldSourceProblem {
   readonly state: 'warning' | 'bad';
+  /** A clause, without a capital or a full stop. */
   readonly text: string;
   readonly code: 'OLD_SOURCE_WRITABLE' | 'OLD_SOURCE_UNSAVED';
 }
@@ -71,19 +72,19 @@ export function findOldSourceProblem(
     const code = 'OLD_SOURCE_WRITABLE';
     const gap = saved?.gaps.length ? ', and has had changes that could not be saved' : '';
     return writtenAt !== undefined && nowMs - Date.parse(writtenAt) < RECENT_WRITE_MS
-      ? { state: 'bad', text: 'Two primaries: clients are writing to the old source', code }
+      ? { state: 'bad', text: 'clients are writing to the old primary', code }
       : {
           state: 'warning',
-          text: `Promotion complete, but the old source accepts writes${gap}`,
+          text: `the old primary accepts writes${gap}`,
           code,
         };
   }
   if (state === 'unreachable' || state === 'replaced') {
-    const text = `Promotion complete, but the old source ${OLD_SOURCE_STATES[state]}, and ${state === 'replaced' ? 'that one ' : ''}may be taking writes`;
+    const text = `the old primary ${OLD_SOURCE_STATES[state]}, and ${state === 'replaced' ? 'that one ' : ''}may be taking writes`;
     return { state: 'warning', text, code: 'OLD_SOURCE_WRITABLE' };
   }
   if (state !== 'unknown' && save_error === undefined) return undefined;
-  const text = "Promotion complete, but the old source's writes are not being saved";
+  const text = "the old primary's writes are not being saved";
   return { state: 'warning', text, code: 'OLD_SOURCE_UNSAVED' };
 }
 
@@ -93,20 +94,24 @@ export function mayHideWrites({ state, saved, save_error }: OldSourceStatus): bo
   return isUnreadable || (saved?.gaps.length ?? 0) > 0;
 }
 
-/** Completes the sentence "The old source ...". */
+/** Completes the sentence "The old primary ...". */
 export function describeOldSource(status: OldSourceStatus): string {
-  const { state, reason, last_client_write_at, saved, save_error, stale_learner } = status;
+  const { state, reason } = status;
+  const summary = `${OLD_SOURCE_STATES[state]}${reason === undefined ? '' : ` (${reason})`}`;
+  return [summary, ...notesOnOldSource(status)].join('; ');
+}
+
+/** What is known besides its state, as clauses. */
+export function notesOnOldSource(status: OldSourceStatus): string[] {
+  const { last_client_write_at, saved, save_error, stale_learner } = status;
   return [
-    `${OLD_SOURCE_STATES[state]}${reason === undefined ? '' : ` (${reason})`}`,
-    last_client_write_at && `a client's write was last seen at ${last_client_write_at}`,
+    last_client_write_at && `a client's write was last seen at ${formatTime(last_client_write_at)}`,
     saved && describeSaved(saved),
     save_error === undefined && describeUnread(status),
     saved && describeGaps(saved.gaps),
     save_error && `not saving: ${save_error}`,
     stale_learner && `run \`etcdctl member remove ${stale_learner}\` there to remove the learner`,
-  ]
-    .filter(Boolean)
-    .join('; ');
+  ].flatMap(note => note || []);
 }
 
 function describeSaved({ file, common_revision, changes, expired }: SavedChanges): string {

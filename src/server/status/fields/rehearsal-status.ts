@@ -1,5 +1,5 @@
 import type { Configuration } from '../../../base/model/configuration.ts';
-import { formatCountOf, formatSeconds } from '../../../base/util/units.ts';
+import { formatCountOf, formatSeconds, formatTime } from '../../../base/util/units.ts';
 import type { InheritedLeasesStatus } from '../../../clusters/inherited-leases/status.ts';
 import type { SavedData } from './switchover-status.ts';
 
@@ -25,7 +25,7 @@ const UNDO_STEPS = {
   adopting: 'adding the virtual members',
   fencing: "stopping the standby's writes",
   saving: "saving the standby's data",
-  seeding: "sending the standby the source's data",
+  seeding: "sending the standby the primary's data",
   'rolling-back': 'making the standby writable again',
   completed: 'completed',
   'rolled-back': 'rolled back',
@@ -71,18 +71,18 @@ export function describeRehearsal(rehearsal: RehearsalStatus): string {
       ? 'not timed, because its start was interrupted or its record was lost'
       : `making the standby writable took ${formatSeconds(seconds)}`;
   const { kept, lost } = rehearsal.leases ?? {};
-  const leases = kept ? `; keeping ${formatCountOf(kept, 'lease')} of the source alive` : '';
+  const leases = kept ? `; keeping ${formatCountOf(kept, 'lease')} of the primary alive` : '';
   const loss = lost
-    ? `; the standby has lost ${formatCountOf(lost, 'lease')} of the source until the undo`
+    ? `; the standby has lost ${formatCountOf(lost, 'lease')} of the primary until the undo`
     : '';
-  return `${ended_at === undefined ? 'in progress since' : 'last at'} ${started_at}; ${result}${leases}${loss}`;
+  return `${ended_at === undefined ? 'in progress since' : 'last at'} ${formatTime(started_at)}; ${result}${leases}${loss}`;
 }
 
 /** Says what a real failover would have of the source's writes during a rehearsal. */
 export function rehearsalProtection(configuration: Configuration): string {
   if (configuration === 'zookeeper')
-    return "the source's changes wait in memory only, up to 64 MiB: a disaster loses those beyond that, and all if etcd-syncer restarts";
+    return "the primary's changes wait in memory only, up to 64 MiB: a disaster loses those beyond that, and all if etcd-syncer restarts";
   if (configuration === 'watch')
-    return "the source's keys wait on this host's disk, but its changes to users and roles are not protected meanwhile";
-  return "the source's writes wait on etcd-syncer's disk, so a real failover has them";
+    return "the primary's keys wait on this host's disk, but its changes to users and roles are not protected meanwhile";
+  return "the primary's writes wait on etcd-syncer's disk, so a real failover has them";
 }

@@ -18,6 +18,7 @@ const ROLES: Readonly<Record<Situation, readonly [source: Role, destination: Rol
   superseded: ['unknown', 'unknown'],
   unconnected: ['unknown', 'unknown'],
 };
+const NOT_RESPONDING = 'not responding';
 const NAMES_SHOWN = 3;
 /** Without it, a standby in replica mode would seem to have no leader. */
 const VIRTUAL_LEADER: MemberOverview = { name: 'etcd-syncer', role: 'leader', state: 'up' };
@@ -92,12 +93,15 @@ function membersOfSource(status: Status, situation: Situation, list: MemberList)
   return sorted(described);
 }
 
-function membersOfDestination(
-  { replica, destination }: Status,
-  list: MemberList,
-): MemberOverview[] {
+/** True while the standby's members have etcd-syncer as their leader. */
+export function leadsStandby({ replica, destination }: Status): boolean {
+  return replica?.leading === true && !replica.withholds_heartbeats && !destination.blocked;
+}
+
+function membersOfDestination(status: Status, list: MemberList): MemberOverview[] {
+  const { replica, destination } = status;
   if (replica !== undefined && replica.members.length > 0) {
-    const isLed = replica.leading && !destination.blocked;
+    const isLed = leadsStandby(status);
     const described = replica.members.map(({ id, state, url, non_voting }): MemberOverview => {
       const listed = list.members.find(member => member.id === id);
       const isBehind = replica.leading && state !== 'following';
@@ -135,9 +139,10 @@ function sorted(members: readonly MemberOverview[]): MemberOverview[] {
 
 function noteOnSource(status: Status, situation: Situation): string | undefined {
   const { old_source } = status;
-  if (old_source !== undefined) return OLD_SOURCE_STATES[old_source.state].replace(/^is /, '');
+  if (old_source?.state === 'unreachable') return NOT_RESPONDING;
+  if (old_source !== undefined) return OLD_SOURCE_STATES[old_source.state];
   const isFollowed = situation === 'following' || situation === 'rehearsing';
-  return isFollowed && hasLostSource(status) ? 'not responding' : undefined;
+  return isFollowed && hasLostSource(status) ? NOT_RESPONDING : undefined;
 }
 
 function noteOnDestination(status: Status, situation: Situation): string | undefined {
@@ -145,5 +150,6 @@ function noteOnDestination(status: Status, situation: Situation): string | undef
   if (situation !== 'following') return undefined;
   if (status.destination.blocked)
     return status.replica ? 'without a leader' : 'not accepting writes';
+  if (status.replica?.withholds_heartbeats) return 'without a leader, as expected';
   return status.replica?.forwards_writes ? 'forwards writes to the primary' : undefined;
 }

@@ -1,4 +1,4 @@
-import { formatEntries } from '../../../base/util/units.ts';
+import { formatEntries, formatTime } from '../../../base/util/units.ts';
 import {
   describeOptions,
   hasOnlyStandbyFence,
@@ -10,6 +10,7 @@ import { hasLostSource } from '../figures.ts';
 import type { Situation } from '../situation.ts';
 import type { ConditionName, Status } from '../status.ts';
 import type { Overview } from './types.ts';
+import { isInVerdict } from './verdict.ts';
 
 /* Words the answer in `status.failover`, and adds what a failover would cost. It decides nothing. Pure. */
 
@@ -17,13 +18,15 @@ type Failover = Overview['failover'];
 
 /** The answer has its own words for these, or they do not affect a failover. */
 const COVERED: readonly ConditionName[] = ['source', 'lag', 'forwarding', 'takeover', 'history'];
+const SEE_VERDICT = 'see the warning below';
 const DRY_RUN = '`etcd-syncer promote --accept-loss --dry-run` finds out.';
 const FAIL_OVER =
-  'If the source is lost, keep clients away from it, and run `etcd-syncer promote --accept-loss`.';
+  'If the primary is lost, keep clients away from it, and run `etcd-syncer promote --accept-loss`.';
 
 export function describeFailover(status: Status, situation: Situation): Failover {
   const { failover } = status;
   if (failover === undefined) return unknown(DRY_RUN);
+  if (situation === 'promoted') return no('The new primary needs a standby first.');
   if (failover.answer !== 'yes') {
     const reason = `${capitalize(failover.reason)}.`;
     if (failover.answer === 'no') return no(reason);
@@ -55,7 +58,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
     log_full,
     caught_up_at,
   } = status;
-  const since = caught_up_at ? `after ${caught_up_at}` : 'that never arrived';
+  const since = caught_up_at ? `after ${formatTime(caught_up_at)}` : 'that never arrived';
   const isMissingWrites =
     hasLostSource(status) || log_full === true || source.caught_up_seconds === undefined;
   const isUnmet = (wanted: ConditionName): boolean =>
@@ -68,7 +71,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
         (state === 'unmet' || (state === 'unknown' && name !== 'version')) &&
         !covered.includes(name),
     )
-    .map(({ evidence }) => evidence)
+    .map(condition => (isInVerdict(condition, status) ? SEE_VERDICT : condition.evidence))
     .concat(status.rehearsal?.failover_warning ?? [])
     .concat(hasOnlyStandbyFence(status.promotion_options) ? ONLY_STANDBY_FENCE : []);
   const options = describeOptions(status.promotion_options);
@@ -84,7 +87,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
     isMissingWrites || isUnmet('source')
       ? `Any writes to the primary ${since} may be lost.`
       : 'Only writes that have not reached etcd-syncer would be lost.',
-    ...risks.map(risk => `${capitalize(risk)}.`),
+    ...[...new Set(risks)].map(risk => `${capitalize(risk)}.`),
     status.revision_skip &&
       describeSkip(status.revision_skip, status.mode === 'replica', status.promotion_options),
     options && `It would use ${options}.`,

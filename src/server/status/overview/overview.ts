@@ -1,16 +1,16 @@
 import type { Configuration } from '../../../base/model/configuration.ts';
-import { formatEntries, formatSeconds } from '../../../base/util/units.ts';
+import { formatEntries, formatSeconds, formatTime } from '../../../base/util/units.ts';
 import { outcomeOf } from '../../promotion/outcome.ts';
-import { findOldSourceProblem, OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
+import { findOldSourceProblem } from '../fields/old-source-status.ts';
 import { configurationIn, hasLostSource, isBacklogKnown, isLagKnown } from '../figures.ts';
 import { fallbackPaths } from '../paths.ts';
 import { askActive, isUndoing, type Situation, situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
-import { inRoles, termFor, withMemberNames } from '../text/role-terms.ts';
 import { LAG_WARNING_SECONDS } from '../verdict/conditions.ts';
-import { describeClusters } from './clusters.ts';
+import { describeClusters, leadsStandby } from './clusters.ts';
 import { describeFailover } from './failover.ts';
 import type { ClusterOverview, ClusterSide, LinkOverview, Overview } from './types.ts';
+import { describeConditions, describeVerdict, isOutageInVerdict } from './verdict.ts';
 
 /*
  * Answers three questions from a status: which cluster is the primary, as of when the standby has
@@ -31,39 +31,15 @@ const READS: Readonly<Record<Configuration, string>> = {
 export function overviewOf(status: Status, nowMs: number): Overview {
   const situation = situationOf(status);
   const clusters = describeClusters(status, situation);
-  const { source } = clusters;
-  const reword = (text: string): string =>
-    withMemberNames(inRoles(text, source), status.member_lists);
-  const data = describeData(status, situation, nowMs);
-  const failover = describeFailover(status, situation);
   return {
     primary: findPrimary(status, situation, clusters, nowMs),
-    standby_data: { ...data, detail: reword(data.detail) },
-    failover: { ...failover, detail: reword(failover.detail) },
+    standby_data: describeData(status, situation, nowMs),
+    failover: describeFailover(status, situation),
     ...clusters,
     link: describeLink(status, situation),
-    activity: reword(describeActivity(status)),
-    ...rewordAssessment(status, source, reword),
-  };
-}
-
-function rewordAssessment(
-  { verdict, conditions = [] }: Status,
-  source: ClusterOverview,
-  reword: (text: string) => string,
-): Pick<Overview, 'verdict' | 'conditions'> {
-  return {
-    verdict: verdict && {
-      ...verdict,
-      text: reword(verdict.text),
-      detail: reword(verdict.detail),
-      ...(verdict.action && { action: reword(verdict.action) }),
-    },
-    conditions: conditions.map(({ name, state, evidence }) => ({
-      name: termFor(name.replace('_', ' '), source),
-      state,
-      evidence: reword(evidence),
-    })),
+    activity: describeActivity(status),
+    verdict: describeVerdict(status),
+    conditions: describeConditions(status),
   };
 }
 
@@ -73,8 +49,8 @@ function describeActivity(status: Status): string {
   if (phase === 'seating') return 'connecting';
   if (phase !== 'replicating' && phase !== 'catching-up') return phase;
   // A full queue disconnects from ZooKeeper, through no fault of the source.
-  if (hasLostSource(status) && !log_full) return 'waiting for the source';
-  return destination.blocked || log_full ? 'waiting for the destination' : phase;
+  if (hasLostSource(status) && !log_full) return 'waiting for the primary';
+  return destination.blocked || log_full ? 'waiting for the standby' : phase;
 }
 
 function findPrimary(
@@ -117,9 +93,8 @@ function findPrimary(
       const isLost = isDown || (situation !== 'passive' && hasLostSource(status));
       const isReversed = status.direction?.reversed ?? status.switchover?.reversed;
       const detail = sentences(
-        isLost
-          ? 'It is not responding, and no failover has taken place.'
-          : 'Clients should write there.',
+        isLost && !isOutageInVerdict(status) && 'It is not responding.',
+        isLost ? 'No failover has taken place.' : 'Clients should write there.',
         situation === 'rehearsing' && 'A rehearsal does not change that.',
         isReversed && 'The roles are reversed: it was originally the standby.',
       );
@@ -135,15 +110,8 @@ function describePromoted(
 ): Pick<Overview['primary'], 'state' | 'detail'> {
   const problem = old_source && findOldSourceProblem(old_source, nowMs);
   const outcome = outcomeOf(promotion);
-  const at = outcome.kind === 'promotion' ? ` at ${outcome.promotedAt}` : '';
-  const fate =
-    problem?.state === 'bad'
-      ? 'is still written to by clients'
-      : OLD_SOURCE_STATES[old_source?.state ?? 'unknown'];
-  const detail = sentences(
-    `Promoted${at}.`,
-    old_source && `The old primary (${oldPrimary}) ${fate}.`,
-  );
+  const at = outcome.kind === 'promotion' ? ` at ${formatTime(outcome.promotedAt)}` : '';
+  const detail = `Promoted${at}, in place of ${oldPrimary}.`;
   return { state: problem?.state ?? (old_source ? 'good' : 'warning'), detail };
 }
 
@@ -177,20 +145,21 @@ function describeData(
     const { caught_up_at } = status;
     const reason = 'It has not been seen to catch up since this process started.';
     const before =
-      caught_up_at && `etcd-syncer last had all of the source's writes at ${caught_up_at}.`;
+      caught_up_at &&
+      `etcd-syncer last had all of the primary's writes at ${formatTime(caught_up_at)}.`;
     return unknown(sentences(reason, before));
   }
-  const answer = { as_of, state: 'warning', text: `As of ${as_of}` } as const;
-  const lost = hasLostSource(status) && 'Nothing is arriving from the source.';
-  if (paused) return { ...answer, detail: sentences(paused, lost) };
+  const answer = { as_of, state: 'warning', text: `As of ${formatTime(as_of)}` } as const;
+  if (paused) return { ...answer, detail: paused };
   // `as_of` trails the lag by up to one poll. To give both durations would show a contradiction,
   // so the age is given only where the lag does not account for it.
   const seconds = Math.max(0, (nowMs - Date.parse(as_of)) / 1_000);
   const pending =
     lag.entries > 0 && isBacklogKnown(status) && `${formatEntries(lag.entries)} to apply`;
-  if (lost || seconds > lag.seconds + FRESH_SECONDS + (status.source.heartbeat_seconds ?? 0)) {
+  const explainedSeconds = lag.seconds + FRESH_SECONDS + (status.source.heartbeat_seconds ?? 0);
+  if (hasLostSource(status) || seconds > explainedSeconds) {
     const backlog = pending && `It has ${pending}; the lag counts only from their arrival.`;
-    const detail = sentences(`That is ${formatSeconds(seconds)} ago.`, lost, backlog);
+    const detail = sentences(`That is ${formatSeconds(seconds)} ago.`, backlog);
     return { ...answer, detail };
   }
   const behind = pending && `It is ${formatSeconds(lag.seconds)} behind, with ${pending}.`;
@@ -208,7 +177,7 @@ function describeInherited({ mode, promotion, replicated_at, caught_up_at }: Sta
   const outcome = outcomeOf(promotion);
   const promoted = outcome.kind === 'promotion' ? outcome : undefined;
   if (promoted?.isLossless)
-    return "Replication has ended. The new primary has all of the old one's writes until the promotion.";
+    return "The new primary has all of the old one's writes until the promotion.";
   // A failover without the source applies what earlier processes, or a rehearsal, had received.
   // If another process ran it, a mirror's positions show whether it had all that this one has.
   const hasAppliedAll =
@@ -219,11 +188,10 @@ function describeInherited({ mode, promotion, replicated_at, caught_up_at }: Sta
   const isEarlier = Date.parse(caught_up_at ?? '') <= Date.parse(promoted?.promotedAt ?? '');
   const until = hasAppliedAll && isEarlier ? caught_up_at : replicated_at;
   if (until !== undefined)
-    return `Replication has ended. The new primary has the old one's writes until ${until}, and may lack later ones.`;
-  return sentences(
-    'Replication has ended.',
-    promoted?.isLossless === false && "The new primary may lack the old one's last writes.",
-  );
+    return `The new primary has the old one's writes until ${formatTime(until)}, and may lack later ones.`;
+  return promoted?.isLossless === false
+    ? "The new primary may lack the old one's last writes."
+    : '';
 }
 
 function describeLink(status: Status, situation: Situation): LinkOverview {
@@ -239,9 +207,8 @@ function describeLink(status: Status, situation: Situation): LinkOverview {
 
 function describeWrites(status: Status, situation: Situation): string {
   if (situation === 'rehearsing') return 'and holds the changes back';
-  return configurationIn(status) === 'replica'
-    ? "writes as the standby's leader"
-    : 'writes as a client';
+  if (configurationIn(status) !== 'replica') return 'writes as a client';
+  return leadsStandby(status) ? "writes as the standby's leader" : 'writes through raft';
 }
 
 function describeFlow(status: Status, situation: Situation): [LinkOverview['state'], string] {
@@ -252,7 +219,7 @@ function describeFlow(status: Status, situation: Situation): [LinkOverview['stat
   if (situation === 'passive') return ['unknown', `Replicated by ${ha?.writer?.name}`];
   if (phase === 'stopped') return ['broken', 'Stopped'];
   if (status.source.cluster_id === '0') return ['unknown', 'Not connected'];
-  if (hasLostSource(status)) return ['broken', 'Nothing is arriving'];
+  if (hasLostSource(status)) return ['broken', 'Interrupted'];
   if (phase === 'bootstrapping') return ['lagging', 'Copying a snapshot'];
   if (destination.blocked || phase === 'stalled') return ['broken', 'Nothing is being written'];
   if (lag.seconds > LAG_WARNING_SECONDS)

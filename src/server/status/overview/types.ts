@@ -2,7 +2,7 @@ import type { Verdict } from '../fields/assessment.ts';
 
 /*
  * `overview` in /status: what an operator asks first. Times are ISO 8601, also within the texts.
- * The texts name each cluster by its role: see role-terms.ts.
+ * The texts name each cluster by its role.
  */
 
 export type ClusterSide = 'source' | 'destination';
@@ -27,7 +27,7 @@ export interface Overview {
   readonly link: LinkOverview;
   /** The phase in words. Unlike `phase`, it is never "replicating" while a cluster is down. */
   readonly activity: string;
-  /** `verdict` and `conditions`, reworded. */
+  /** `verdict`, whose advice also says how to look its code up. */
   readonly verdict?: Verdict | undefined;
   readonly conditions: readonly ConditionOverview[];
 }
@@ -36,6 +36,8 @@ export interface ConditionOverview {
   readonly name: string;
   readonly state: 'met' | 'unmet' | 'unknown';
   readonly evidence: string;
+  /** Present if the verdict already says this. Only `status --verbose` then lists it. */
+  readonly in_verdict?: true;
 }
 
 export interface ClusterOverview {

@@ -120,7 +120,7 @@ export class PrimaryWatch {
     signal: AbortSignal,
   ): Promise<PairView> {
     const readSource = async (): Promise<ClusterView> => {
-      if (!access.hasSource) throw new Error("etcd-syncer has no access to the source's record");
+      if (!access.hasSource) throw new Error("etcd-syncer has no access to the primary's record");
       return await access.read('source', signal);
     };
     if (facts.primary === 'source' && facts.isReplica) {

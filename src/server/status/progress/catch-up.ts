@@ -33,7 +33,7 @@ export class CatchUp {
   sourceCommitted(index: number, isMissing: boolean): void {
     if (this.#isDone && isMissing) {
       this.#isDone = false;
-      this.#logger.warn({ index }, 'entries that the source has committed are not arriving');
+      this.#logger.warn({ index }, 'entries that the primary has committed are not arriving');
     }
     if (isMissing || this.#barrier === undefined) this.#barrier = index;
   }
@@ -49,7 +49,7 @@ export class CatchUp {
   confirmed(index: number): void {
     if (this.#isDone || this.#barrier === undefined || index < this.#barrier) return;
     this.#isDone = true;
-    this.#logger.info({ index: this.#barrier }, 'caught up with the source');
+    this.#logger.info({ index: this.#barrier }, 'caught up with the primary');
     this.#onDone();
   }
 }

@@ -79,8 +79,8 @@ export class StallDetector {
 export function describeStall({ seconds, side }: Stall): string {
   const why =
     side === 'source'
-      ? 'the source is ahead, but its changes are not arriving'
-      : 'changes have arrived, but the destination is not confirming them';
+      ? 'the primary is ahead, but its changes are not arriving'
+      : 'changes have arrived, but the standby is not confirming them';
   return `Replication has been stalled for ${formatSeconds(seconds)}: ${why}`;
 }
 

@@ -2,10 +2,10 @@ import type { FailbackStatus } from '../fields/switchover-status.ts';
 import type { Status } from '../status.ts';
 
 const STEPS: Readonly<Record<FailbackStatus['step'], string>> = {
-  adopting: 'adding virtual members to the old source',
-  fencing: 'fencing the old source',
-  saving: "saving the old source's data",
-  seeding: "overwriting the old source with the promoted cluster's data",
+  adopting: 'adding virtual members to the old primary',
+  fencing: 'fencing the old primary',
+  saving: "saving the old primary's data",
+  seeding: "overwriting the old primary with the promoted cluster's data",
   'rolling-back': 'rolling back',
   completed: 'completed',
   'rolled-back': 'rolled back',

@@ -1,4 +1,5 @@
 import { describeTask, type TaskStatus } from '../../../base/tasks.ts';
+import { formatTime } from '../../../base/util/units.ts';
 import { describeRestart, type Restart } from '../../restarts/types.ts';
 import type { Verdict } from '../fields/assessment.ts';
 import type {
@@ -38,18 +39,18 @@ export function formatAnswers(overview: Overview, terminal: Terminal): string[] 
   const indent = Math.max(...answers.map(([label]) => label.length)) + 2;
   return answers.flatMap(([label, { state, text, detail }]) =>
     hang(label.padEnd(indent), indent, [
-      ...wrap(inSeconds(text), indent, terminal).map(line => paint(line, state, terminal)),
-      ...wrap(inSeconds(detail), indent, terminal),
+      ...wrap(text, indent, terminal).map(line => paint(line, state, terminal)),
+      ...wrap(detail, indent, terminal),
     ]),
   );
 }
 
 export function formatVerdict(verdict: Verdict, terminal: Terminal): string[] {
-  const { state, text, detail, since, code, action } = verdict;
-  const facts = [since && `Since ${since}.`, detail, code && `${code}.`].filter(Boolean).join(' ');
+  const { state, text, detail, since, action } = verdict;
+  const facts = [since && `Since ${formatTime(since)}.`, detail].filter(Boolean).join(' ');
   return hang('', 2, [
     ...wrap(`${SYMBOLS[state]} ${text}`, 2, terminal).map(line => paint(line, state, terminal)),
-    ...wrap(inSeconds(facts), 2, terminal),
+    ...wrap(facts, 2, terminal),
     ...wrap(action === undefined ? '' : `What to do: ${action}`, 2, terminal),
   ]);
 }
@@ -77,7 +78,8 @@ export function formatClusters(
     return `  ${cells.filter(Boolean).join('  ')}`.trimEnd();
   };
   const formatCluster = (side: string, cluster: ClusterOverview): string[] => {
-    const { role, cluster_id, note } = cluster;
+    const { role, cluster_id } = cluster;
+    const note = isDown(cluster) ? undefined : cluster.note;
     const title = role === 'unknown' ? 'ROLE UNKNOWN' : role.toUpperCase();
     const facts = `${note ? `${note}  ` : ''}(${side}${cluster_id ? `, cluster ${cluster_id}` : ''})`;
     return [`${paint(title, 'unknown', terminal)}  ${facts}`, ...cluster.members.map(formatMember)];
@@ -92,6 +94,11 @@ export function formatClusters(
   ];
 }
 
+/** The rows of such a cluster's members say all that its note would. */
+function isDown({ members }: ClusterOverview): boolean {
+  return members.length > 0 && members.every(({ state }) => state === 'down');
+}
+
 export function formatConditions(
   conditions: readonly ConditionOverview[],
   terminal: Terminal,
@@ -101,7 +108,7 @@ export function formatConditions(
   const lines = conditions.flatMap(({ name, state, evidence }) => {
     const tone = CONDITION_TONES[state];
     const head = `  ${paint(SYMBOLS[tone], tone, terminal)} ${name.padEnd(width)}`;
-    return hang(head, width + 4, wrap(inSeconds(evidence), width + 4, terminal));
+    return hang(head, width + 4, wrap(evidence, width + 4, terminal));
   });
   return ['Conditions', ...lines];
 }
@@ -114,9 +121,4 @@ export function formatRestarts(
   if (restarts.length === 0) return ['No client is known to need a restart after a failover.'];
   const lines = restarts.flatMap(each => hang('  - ', 4, wrap(describeRestart(each), 4, terminal)));
   return ['To restart after a failover', ...lines];
-}
-
-/** Drops the milliseconds of each time in a text. */
-export function inSeconds(text: string): string {
-  return text.replaceAll(/(T\d\d:\d\d:\d\d)\.\d{3}Z/g, '$1Z');
 }

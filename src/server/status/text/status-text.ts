@@ -1,5 +1,5 @@
 import { describeTask } from '../../../base/tasks.ts';
-import { formatBytes, formatCount, formatEntries } from '../../../base/util/units.ts';
+import { formatBytes, formatCount, formatEntries, formatTime } from '../../../base/util/units.ts';
 import { leaseRows } from '../../../clusters/inherited-leases/report.ts';
 import { describeHistory } from '../../../history/record/status.ts';
 import {
@@ -25,6 +25,7 @@ import {
   isSilent,
   POSITIONS,
 } from '../figures.ts';
+import { describeConditions, describeVerdict } from '../overview/verdict.ts';
 import { fallbackPaths } from '../paths.ts';
 import type { CheckStatus, Status } from '../status.ts';
 import { describeSnapshot } from '../verdict/verdict.ts';
@@ -35,9 +36,7 @@ import {
   formatRestarts,
   formatTasks,
   formatVerdict,
-  inSeconds,
 } from './overview-text.ts';
-import { inRoles, termFor } from './role-terms.ts';
 import { describeSwitchovers } from './switchover-text.ts';
 import { formatRows, type Row, type Terminal } from './text-layout.ts';
 
@@ -51,16 +50,14 @@ import { formatRows, type Row, type Terminal } from './text-layout.ts';
  * Formats the output of `etcd-syncer status`: the three answers, the verdict, both clusters, the
  * conditions, and a table of whatever else applies.
  *
- * @param isVerbose adds log positions, counters and connections. An older process has no overview,
- *   so they are always shown for it.
+ * @param isVerbose adds log positions, counters, connections, and what the verdict already says.
+ *   An older process has no overview, so the first three are always shown for it.
  */
 export function formatStatus(status: Status, terminal: Terminal = {}, isVerbose = false): string {
   const { overview } = status;
-  const { verdict, conditions = [] } = overview ?? status;
-  const rows = [
-    ...mainRows(status).map(row => reword(row, status)),
-    ...(isVerbose || !overview ? detailRows(status) : []),
-  ];
+  const verdict = describeVerdict(status);
+  const conditions = describeConditions(status).filter(each => isVerbose || !each.in_verdict);
+  const rows = [...mainRows(status), ...(isVerbose || !overview ? detailRows(status) : [])];
   return [
     overview ? formatAnswers(overview, terminal) : [],
     verdict ? formatVerdict(verdict, terminal) : [],
@@ -75,27 +72,22 @@ export function formatStatus(status: Status, terminal: Terminal = {}, isVerbose 
     .join('\n\n');
 }
 
-function reword([name, value]: Row, { overview }: Status): Row {
-  if (overview === undefined || value === undefined) return [name, value];
-  return [termFor(name, overview.source), inSeconds(inRoles(value, overview.source))];
-}
-
 function mainRows(status: Status): readonly Row[] {
   const { ha, promotion, check, watch, zookeeper, v2_keys, auth_held, replica } = status;
   // A dry run or a refusal describes the moment at which it ran.
   const isCurrent = promotion && !promotion.dry_run && promotion.step !== 'refused';
-  const isRehearsed = promotion?.rehearsal && promotion.step === 'done';
+  // The phase says as much, unless there are leases to count.
+  const isOver = promotion?.step === 'done' && (promotion.rehearsal || !promotion.leases?.watched);
   return [
     ['phase', status.overview?.activity ?? status.phase],
     ['direction', status.direction && describeDirection(status.direction)],
     ['instance', ha && describeInstance(ha)],
     ...(status.tasks ? [] : snapshotRows(status)),
-    ['promotion', isCurrent && !isRehearsed ? describePromotion(promotion) : undefined],
+    ['promotion', isCurrent && !isOver ? describePromotion(promotion) : undefined],
     ...leaseRows({ lease_grace: status.lease_grace, ...promotion }),
     ...(status.grace_warnings ?? []).map((text): Row => ['warning', text]),
     ['rehearsal', status.rehearsal && describeRehearsal(status.rehearsal)],
     ['record', status.primary_record && describePrimary(status.primary_record)],
-    ['old source', status.old_source && describeOldSource(status.old_source)],
     ['switchover', status.switchover && describeSwitchovers(status.switchover)],
     ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],
     ['history', status.history && describeHistory(status.history)],
@@ -121,7 +113,7 @@ function snapshotRows({ bootstrap, replica }: Status): readonly Row[] {
 }
 
 const NOT_REACHED =
-  'NO source member reaches the advertised peer URL, so snapshots cannot be received';
+  'NO primary member reaches the advertised peer URL, so snapshots cannot be received';
 
 function detailRows(status: Status): readonly Row[] {
   const { destination, replica } = status;
@@ -133,6 +125,7 @@ function detailRows(status: Status): readonly Row[] {
     ['throughput', available('throughput', describeThroughput(status))],
     ...positionRows(status),
     ...sourceRows(status),
+    ['old primary', status.old_source && describeOldSource(status.old_source)],
     ['destination', describeDestination(status)],
     ...(replica?.members ?? []).map(
       ({ id, state, index, snapshot, non_voting }): Row => [
@@ -156,11 +149,18 @@ function detailRows(status: Status): readonly Row[] {
   ];
 }
 
-function errorRows({ dns = [], last_errors }: Status, isVerbose: boolean): readonly Row[] {
+function errorRows(
+  { dns = [], last_errors, old_source }: Status,
+  isVerbose: boolean,
+): readonly Row[] {
+  // After a failover, `old_source` has superseded the errors of the outage that led to it.
+  const errors = last_errors.filter(
+    ({ code }) => isVerbose || old_source === undefined || code !== 'SOURCE_UNREACHABLE',
+  );
   return [
     ...dns.map((problem): Row => ['dns', describeNameProblem(problem)]),
-    ...last_errors.slice(-3).map(({ at, code, message, resolved }): Row => {
-      const error = `${inSeconds(at)} ${code}${resolved ? ' (resolved)' : ''}`;
+    ...errors.slice(-3).map(({ at, code, message, resolved }): Row => {
+      const error = `${formatTime(at)} ${code}${resolved ? ' (resolved)' : ''}`;
       return ['error', resolved && !isVerbose ? error : `${error} ${message}`];
     }),
   ];
@@ -169,7 +169,8 @@ function errorRows({ dns = [], last_errors }: Status, isVerbose: boolean): reado
 /** It matters while clients are moved to a standby that forwards their writes. */
 function describeDirectWrite({ replica, old_source }: Status): string | undefined {
   if (replica === undefined || old_source !== undefined) return undefined;
-  return replica.last_direct_write_at ?? 'none seen at the source';
+  const at = replica.last_direct_write_at;
+  return at ? formatTime(at) : 'none seen at the primary';
 }
 
 function describeDirection({ source, reversed }: NonNullable<Status['direction']>): string {
@@ -211,7 +212,7 @@ function describeDestination({ destination }: Status): string | undefined {
   const parts = [
     ...(destination.endpoint === '' ? [] : [destination.endpoint]),
     ...(destination.blocked ? ['NOT accepting writes'] : []),
-    ...(destination.consistent ? [] : ['NOT consistent with the source']),
+    ...(destination.consistent ? [] : ['NOT consistent with the primary']),
   ];
   return parts.length === 0 ? undefined : parts.join(', ');
 }
@@ -236,10 +237,10 @@ export function formatStatusLine(status: Status): string {
     available('lag', `lag ${describeLag(status)}`),
     available('throughput', describeThroughput(status)),
     available('positions.confirmed', `confirmed ${positions.confirmed}`),
-    ...(isConnected(status) ? describeSilence(status) : ['NOT connected to the source']),
+    ...(isConnected(status) ? describeSilence(status) : ['NOT connected to the primary']),
     ...(fallbackPaths(status).length === 0 ? [] : ['on a FALLBACK path']),
-    ...(isReachedBySource(status) ? [] : ['peer URL not reached by the source']),
-    ...(destination.blocked ? ['destination NOT accepting writes'] : []),
+    ...(isReachedBySource(status) ? [] : ['peer URL not reached by the primary']),
+    ...(destination.blocked ? ['standby NOT accepting writes'] : []),
     ...(destination.consistent ? [] : ['NOT consistent']),
     ...(status.auth_held.length === 0 ? [] : [`auth held ${status.auth_held.length}`]),
     ...(error === undefined ? [] : [`last error ${error.code} ${error.at}`]),
@@ -250,7 +251,7 @@ export function formatStatusLine(status: Status): string {
 
 function describeSilence(status: Status): string[] {
   const seconds = status.source.silent_seconds.toFixed(0);
-  return isSilent(status) ? [`NO messages from the source for ${seconds} s`] : [];
+  return isSilent(status) ? [`NO messages from the primary for ${seconds} s`] : [];
 }
 
 /**
@@ -303,8 +304,8 @@ function describeZooKeeper(ensemble: ZooKeeperStatus): string {
 
 function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus): string {
   const found = differences === 0 ? 'no differences' : `${differences} DIFFERENCES`;
-  const later = failed === undefined ? '' : `; a later check failed at ${failed}`;
-  return `${at}, ${formatCount(keys)} keys: ${found}${later}`;
+  const later = failed === undefined ? '' : `; a later check failed at ${formatTime(failed)}`;
+  return `${formatTime(at)}, ${formatCount(keys)} keys: ${found}${later}`;
 }
 
 function describePromotion(promotion: PromotionStatus): string {
@@ -363,7 +364,7 @@ function describeForwarding({
   if (write_hold?.suspends_forwarding)
     return `off until ${CONFIRM_CLEANUP}; ${describeAttempts(write_hold)}`;
   if (write_hold) return `off; since the rehearsal, ${describeAttempts(write_hold)}`;
-  return forwards_writes ? "on: the standby's clients can write to the source" : 'off';
+  return forwards_writes ? "on: the standby's clients can write to the primary" : 'off';
 }
 
 function describeIndexGap({
@@ -371,6 +372,6 @@ function describeIndexGap({
   tokens_ahead = 0,
 }: NonNullable<Status['replica']>): string | undefined {
   if (gap === 0) return undefined;
-  const tokens = tokens_ahead > 0 ? '; its newest simple tokens would hang at the source' : '';
+  const tokens = tokens_ahead > 0 ? '; its newest simple tokens would hang at the primary' : '';
   return `the standby is ${formatCount(Math.abs(gap))} ${gap > 0 ? 'ahead' : 'behind'}${tokens}`;
 }

@@ -1,16 +1,17 @@
+import { formatTime } from '../../../base/util/units.ts';
 import type { SwitchoverAttempt, SwitchoverStatus } from '../fields/switchover-status.ts';
 
 /** The steps of a switchover that has no outcome yet. */
 export const SWITCHOVER_STEPS = {
-  adopting: 'adding virtual members to the source',
-  fencing: 'fencing the source and draining its last writes to the standby',
+  adopting: 'adding virtual members to the primary',
+  fencing: 'fencing the primary and draining its last writes to the standby',
   claiming: 'making the fence permanent',
   promoting: 'promoting the standby',
   'rolling-back': 'rolling back',
 } as const;
 
 export const ROLLBACK_SUSPENDED =
-  'a failover has overtaken the rollback of a switchover, so the old source keeps its virtual members until `etcd-syncer failback`';
+  'a failover has overtaken the rollback of a switchover, so the old primary keeps its virtual members until `etcd-syncer failback`';
 
 export type ActiveSwitchover = SwitchoverAttempt & { readonly step: keyof typeof SWITCHOVER_STEPS };
 
@@ -35,7 +36,9 @@ export function describeSwitchovers(status: SwitchoverStatus): string | undefine
   const roles = reversed ? 'REVERSED from the configuration' : 'as configured';
   const parts = [
     ...(active === undefined ? [] : [describeSwitchoverStep(active)]),
-    ...(attempt?.step === 'rolled-back' ? [`rolled back, started at ${attempt.started_at}`] : []),
+    ...(attempt?.step === 'rolled-back'
+      ? [`rolled back, started at ${formatTime(attempt.started_at)}`]
+      : []),
     ...(status.rollback_suspended ? [ROLLBACK_SUSPENDED] : []),
     ...(count === 0 ? [] : [`${count} completed (counting failbacks), roles are ${roles}`]),
   ];

@@ -17,6 +17,7 @@ import {
   REMOVE_LEFTOVERS,
 } from '../fields/cleanup-status.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
+import { standbyMemberName } from '../fields/member-list.ts';
 import {
   describeOldSource,
   findOldSourceProblem,
@@ -51,6 +52,12 @@ const FEW_REVISIONS = 2_000;
  */
 const PROMOTION_BYTES = RESERVE_BYTES + 16 * 1024 ** 2;
 
+/** Parts of the warnings that any failover may have. The overview gives the possible loss. */
+const ACCEPTED_COSTS = [
+  'acknowledged but never sent',
+  'received but not applied',
+  MAY_KEEP_LOST_WRITES,
+];
 const KEY_PROBLEMS = ['STANDBY_DIFFERS', 'STANDBY_UNCOMPARED'];
 const FORWARDING_PROBLEMS = ['STANDBY_KEEPALIVES', 'STANDBY_INDEX_GAP'];
 
@@ -118,16 +125,16 @@ function checkSource(status: Status): ReturnType<Check> {
   const { caught_up_seconds: seconds, heartbeat_seconds = 0 } = status.source;
   const stale = status.dns?.find(({ addresses }) => addresses.length > 0);
   if (!isConnected(status) && (status.phase === 'starting' || status.phase === 'seating'))
-    return [unmet('etcd-syncer has not connected to the source yet')];
-  if (status.phase === 'stopped') return [unmet('etcd-syncer is not reading from the source')];
-  if (!isConnected(status) || isSilent(status)) return [unmet('the source is not responding')];
+    return [unmet('etcd-syncer has not connected to the primary yet')];
+  if (status.phase === 'stopped') return [unmet('etcd-syncer is not reading from the primary')];
+  if (!isConnected(status) || isSilent(status)) return [unmet('the primary is not responding')];
   // A connection that is reopened again and again is never silent for long.
   const limit = STALE_SECONDS + Math.min(heartbeat_seconds, STALE_SECONDS);
   return [
     stale && coded(status, 'DNS_FAILED', describeNameProblem(stale)),
     fresh(seconds, limit, {
-      met: 'everything that the source has committed is arriving',
-      unknown: 'the source has not confirmed that all its changes have arrived',
+      met: 'everything that the primary has committed is arriving',
+      unknown: 'the primary has not confirmed that all its changes have arrived',
     }),
   ];
 }
@@ -138,13 +145,13 @@ function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
   const others = [...KEY_PROBLEMS, ...FORWARDING_PROBLEMS, absent && 'STANDBY_NOT_APPLYING'];
   const rollback = recentRollback(status.switchover, nowMs);
   const faults = [
-    destination.blocked && unmet('the destination is not accepting writes'),
+    destination.blocked && unmet('the standby is not accepting writes'),
     replica === undefined &&
       !destination.consistent &&
-      unmet('a source transaction is only partly applied', 'Wait a moment.'),
+      unmet('a primary transaction is only partly applied', 'Wait a moment.'),
     absent &&
       unmet(
-        `standby member ${absent.id} is not in sync (${absent.state})`,
+        `standby member ${standbyMemberName(status.member_lists, absent.id)} is not in sync (${absent.state})`,
         'If the member is down, start it. It catches up automatically.',
       ),
     ...problemsOf(status, code => !others.includes(code)),
@@ -153,11 +160,7 @@ function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
   return [
     ...faults,
     faults.length === 0 && findRefusal(status),
-    met(
-      replica
-        ? 'every member applies the entries'
-        : 'the destination accepts the replicated writes',
-    ),
+    met(replica ? 'every member applies the entries' : 'the standby accepts the replicated writes'),
   ];
 }
 
@@ -178,7 +181,7 @@ function checkLag(status: Status): ReturnType<Check> {
   const { lag, phase } = status;
   if (lag.seconds > LAG_WARNING_SECONDS) return [unmet(describeBacklog(status))];
   if (phase !== 'replicating') return [unmet('it has not caught up')];
-  if (hasLostSource(status)) return [unknown('the lag cannot be measured without the source')];
+  if (hasLostSource(status)) return [unknown('the lag cannot be measured without the primary')];
   return [met(describeBacklog(status))];
 }
 
@@ -202,8 +205,8 @@ function checkKeys(status: Status): ReturnType<Check> {
       unmet(`the last check found ${formatCount(check.differences)} differences`, repair),
   ];
   if (replica !== undefined) {
-    const met = "the standby's members matched the source's revision when last compared";
-    const unknown = "the standby's revision has not been compared with the source's";
+    const met = "the standby's members matched the primary's revision when last compared";
+    const unknown = "the standby's revision has not been compared with the primary's";
     return [...differences, fresh(replica.checked_seconds, STALE_SECONDS, { met, unknown })];
   }
   const reason = audit?.failure ?? (audit?.comparing_all ? 'all keys are being compared' : '');
@@ -217,9 +220,9 @@ function checkKeys(status: Status): ReturnType<Check> {
 function findStrayClient({ audit }: Status): Finding | undefined {
   const put = audit?.stray_put;
   if (put === undefined || 1_000 * put.seconds >= RECENT_WRITE_MS) return undefined;
-  const text = `a client still writes to the destination, which was the primary until the failback (key ${JSON.stringify(put.key)})`;
+  const text = `a client still writes to the standby, which was the primary until the failback (key ${JSON.stringify(put.key)})`;
   const action =
-    'Move that client to the source, which does not get these writes. `etcd-syncer check` lists the keys that only the destination has: copy those that you need before you repair. This warning ends five minutes after the last such write.';
+    'Move that client to the primary, which does not get these writes. `etcd-syncer check` lists the keys that only the standby has: copy those that you need before you repair. This warning ends five minutes after the last such write.';
   return { ...unmet(text, action), code: 'CHECK_DIFFERENT', age_seconds: Math.round(put.seconds) };
 }
 
@@ -235,22 +238,22 @@ function checkForwarding(status: Status): ReturnType<Check> {
 function checkFilter(status: Status): ReturnType<Check> {
   const { keys, replica } = status;
   if (replica !== undefined) return [];
-  if (keys === undefined) return [unknown("the source's keys have not been examined")];
+  if (keys === undefined) return [unknown("the primary's keys have not been examined")];
   if (keys.unmatched !== undefined) return [coded(status, 'PREFIX_UNMATCHED', keys.unmatched)];
   const empty = keys.empty_prefixes?.map(prefix => `--prefix=${prefix}`).join(' or ');
   if (empty) return [met(`no key has matched ${empty} so far; the other prefixes match keys`)];
-  return [met('the prefixes match keys at the source')];
+  return [met('the prefixes match keys at the primary')];
 }
 
 function checkRevisions(status: Status): ReturnType<Check> {
   const { keys, destination, positions } = status;
   if (keys?.kubernetes !== true || configurationIn(status) === 'zookeeper') return [];
   if (destination.revision_state === 'high')
-    return [met("the destination's revision is far above the source's")];
+    return [met("the standby's revision is far above the primary's")];
   if (positions.source_revision <= FEW_REVISIONS)
-    return [met("a promotion would raise the destination's revision above the source's")];
-  const revisions = `${formatCount(destination.revision)}, and the source's is ${formatCount(positions.source_revision)}`;
-  const text = `a failover would give Kubernetes unsafe revisions: the destination's is ${revisions}`;
+    return [met("a promotion would raise the standby's revision above the primary's")];
+  const revisions = `${formatCount(destination.revision)}, and the primary's is ${formatCount(positions.source_revision)}`;
+  const text = `a failover would give Kubernetes unsafe revisions: the standby's is ${revisions}`;
   const action =
     'Run the commands that `etcd-syncer lift` prints, or use --mode=replica, in which revisions stay equal.';
   return [{ ...unmet(text, action), code: 'DEST_REVISION_LOW' }];
@@ -261,9 +264,9 @@ function checkVersion(status: Status): ReturnType<Check> {
   const versions = [...new Set(status.source.peers.flatMap(({ version }) => version ?? []))];
   const tooNew = checkNewest(versions);
   if (tooNew !== undefined) return [coded(status, tooNew.code, tooNew.message)];
-  if (versions.length > 0) return [met(`the source runs etcd ${versions.join(' and ')}`)];
+  if (versions.length > 0) return [met(`the primary runs etcd ${versions.join(' and ')}`)];
   // A watch receives the results of writes, which mean the same in every version.
-  return [hasLearner(status) && unknown("the source's version is not known")];
+  return [hasLearner(status) && unknown("the primary's version is not known")];
 }
 
 function checkPromotionNeeds(status: Status): ReturnType<Check> {
@@ -273,8 +276,8 @@ function checkPromotionNeeds(status: Status): ReturnType<Check> {
   // A rehearsal keeps a ballast file for its end.
   const shortage =
     status.phase === 'rehearsing'
-      ? `the data directory has only ${free} free, which may be too little for the source's changes and for a copy of the test's writes`
-      : `a promotion needs ${formatBytes(needed)} in the data directory to save the old source's writes too, and it has ${free} free`;
+      ? `the data directory has only ${free} free, which may be too little for the primary's changes and for a copy of the test's writes`
+      : `a promotion needs ${formatBytes(needed)} in the data directory to save the old primary's writes too, and it has ${free} free`;
   return [
     workspace?.failure !== undefined &&
       coded(status, 'DATA_DIR', `a promotion could not write its files: ${workspace.failure}`),
@@ -321,8 +324,8 @@ function checkTakeover({ ha }: Status): ReturnType<Check> {
 
 function checkOldSource(status: Status, nowMs: number): ReturnType<Check> {
   const { old_source } = status;
-  if (old_source === undefined) return [unknown('the old source has not been checked yet')];
-  const evidence = `the old source ${describeOldSource(old_source)}`;
+  if (old_source === undefined) return [unknown('the old primary has not been checked yet')];
+  const evidence = `the old primary ${describeOldSource(old_source)}`;
   const problem = findOldSourceProblem(old_source, nowMs);
   const age_seconds = old_source.seconds;
   if (problem === undefined)
@@ -338,30 +341,25 @@ function checkPromotionResult(status: Status): ReturnType<Check> {
   if (promotion === undefined || old_source?.state === 'standby') return [problem];
   // The record itself says whether it is still closed.
   const warnings = promotion.warnings.filter(({ text }) => !text.includes(CLOSED));
-  // The operator has chosen that cost, and nothing can remedy it.
-  const unexpected = warnings.filter(({ text }) => text !== MAY_KEEP_LOST_WRITES);
+  // The operator has chosen these costs, and nothing can remedy them.
+  const unexpected = warnings.filter(
+    ({ text }) => !ACCEPTED_COSTS.some(cost => text.includes(cost)),
+  );
+  const besidesLoss = promotion.complete === false ? ', apart from the possible loss' : '';
   return [
     problem,
-    ...unexpected.map(({ code, text }) => ({ ...unmet(inRetrospect(text)), code })),
-    met(
-      unexpected.length < warnings.length ? MAY_KEEP_LOST_WRITES : 'the promotion had no warnings',
-    ),
+    ...unexpected.map(({ code, text }) => ({ ...unmet(`the promotion warned: ${text}`), code })),
+    warnings.some(({ text }) => text === MAY_KEEP_LOST_WRITES)
+      ? met(MAY_KEEP_LOST_WRITES)
+      : met(`the promotion had no warnings${besidesLoss}`),
   ];
-}
-
-/** A warning is worded once, and shown for much longer. */
-function inRetrospect(warning: string): string {
-  return warning
-    .replace(/ s ago\b/, ' s before the promotion')
-    .replace(/^the source is still /, 'at the promotion, the source was still ')
-    .replace(/^clients are still /, 'at the promotion, clients were still ');
 }
 
 export function describeBacklog(status: Status): string {
   if (!isBacklogKnown(status)) return 'the backlog is not known until the standby has a leader';
   const { entries, seconds } = status.lag;
   if (entries === 0)
-    return 'the destination has every entry that the source is known to have committed';
+    return 'the standby has every entry that the primary is known to have committed';
   return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} pending, the oldest for ${formatSeconds(seconds)}`;
 }
 

@@ -2,7 +2,13 @@ import { actionOf, ERROR_CODES } from '../../../base/errors/error-codes.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
 import { describeStep, describeStepProgress } from '../../promotion/types.ts';
 import { type Assessment, capitalize } from '../fields/assessment.ts';
-import { describeOldSource, findOldSourceProblem } from '../fields/old-source-status.ts';
+import { standbyMemberName } from '../fields/member-list.ts';
+import {
+  describeOldSource,
+  findOldSourceProblem,
+  notesOnOldSource,
+  type OldSourceStatus,
+} from '../fields/old-source-status.ts';
 import { describeUndoStep, rehearsalProtection } from '../fields/rehearsal-status.ts';
 import type { FailbackStatus } from '../fields/switchover-status.ts';
 import { configurationIn } from '../figures.ts';
@@ -16,9 +22,11 @@ const LEARNER_RETRY_MS = 30_000;
 
 /* The verdicts from the start of a promotion to the end of its failback. */
 
-export function assessPromoting({ promotion, replica }: Status): Assessment {
+export function assessPromoting({ promotion, replica, member_lists }: Status): Assessment {
   const members = replica?.members.filter(({ non_voting }) => !non_voting) ?? [];
-  const away = members.filter(({ state }) => state === 'away').map(({ id }) => id);
+  const away = members
+    .filter(({ state }) => state === 'away')
+    .map(({ id }) => standbyMemberName(member_lists, id));
   // The members also disconnect for the last moment of a promotion, when they have every entry.
   const isStuck = replica !== undefined && (!replica.leading || replica.committed < replica.index);
   if (isStuck && away.length > 0 && 2 * away.length >= members.length) {
@@ -37,7 +45,7 @@ export function assessPromoting({ promotion, replica }: Status): Assessment {
   }
   const progressText = progress === undefined ? '' : `: ${describeStepProgress(progress)}`;
   const text = promotion?.rehearsal
-    ? 'A rehearsal is starting: keep the clients at the source'
+    ? 'A rehearsal is starting: keep the clients at the primary'
     : 'Promotion in progress: do not switch clients yet';
   return {
     kind: 'promoting',
@@ -63,7 +71,7 @@ export function assessRehearsal(
       kind: 'no base',
       state: 'bad',
       side: 'source',
-      text: "A real failover would lack the source's data: this instance has no snapshot of it yet",
+      text: "A real failover would lack the primary's data: this instance has no snapshot of it yet",
       detail: `${text}.`,
       action: 'Wait for the download, or end the rehearsal with `etcd-syncer promote --undo`.',
     };
@@ -80,7 +88,7 @@ export function assessRehearsal(
     return {
       kind: 'rehearsal leases',
       state: 'warning',
-      text: "The standby's registrations may expire, or outlast the source's",
+      text: "The standby's registrations may expire, or outlast the primary's",
       detail: `${capitalize(leaseProblem)}. ${text}.`,
       action: 'Repair that, or end the rehearsal with `etcd-syncer promote --undo`.',
     };
@@ -148,26 +156,39 @@ export function assessOldSource(status: Status, nowMs: number): Assessment | und
   const problem = findOldSourceProblem(old_source, nowMs);
   if (problem === undefined) return undefined;
   const isLost = old_source.state === 'unreachable';
+  const text =
+    problem.state === 'bad'
+      ? `Two primaries: ${problem.text}`
+      : `${announcePromotion(status)}, but ${problem.text}`;
   return {
     ...problem,
     kind: problem.text,
-    despite: problem.text,
+    text,
+    despite: text,
     side: 'source',
-    detail: `It ${describeOldSource(old_source)}.`,
+    detail:
+      problem.code === 'OLD_SOURCE_UNSAVED'
+        ? `It ${describeOldSource(old_source)}.`
+        : describeBesidesState(old_source),
     action: isLost
       ? `${SWITCH_CLIENTS} ${nextStep(status)}`
       : actionOf(problem.code, configurationIn(status)),
   };
 }
 
+function describeBesidesState(oldSource: OldSourceStatus): string {
+  const notes = [oldSource.reason, ...notesOnOldSource(oldSource)].filter(Boolean).join('; ');
+  return notes && `Details: ${notes}.`;
+}
+
 const SWITCH_CLIENTS =
-  'Switch all clients to the destination, and make sure that none can reach the old source.';
+  'Switch all clients to the new primary, and make sure that none can reach the old primary.';
 
 const FAILED_BACK: Assessment = {
   kind: 'failed back',
   state: 'good',
-  text: 'Promotion complete, and the old source has become a standby',
-  detail: 'This process replicates nothing, and no longer watches the old source.',
+  text: 'Promotion complete, and the old primary has become a standby',
+  detail: 'This process replicates nothing, and no longer watches the old primary.',
 };
 
 /**
@@ -180,7 +201,7 @@ export function assessPromoted(status: Status): Assessment {
     return {
       kind: 'promoted before',
       state: 'warning',
-      text: 'The destination was already promoted: nothing is being replicated',
+      text: 'The standby was already promoted: nothing is being replicated',
       detail: '',
       action: ERROR_CODES.DEST_PROMOTED.action,
     };
@@ -188,7 +209,7 @@ export function assessPromoted(status: Status): Assessment {
   return {
     kind: 'promoted',
     state: 'good',
-    text: 'Promotion complete: switch clients to the destination',
+    text: `${announcePromotion(status)}: switch clients to the new primary`,
     detail: switchover?.rollback_suspended
       ? `${capitalize(ROLLBACK_SUSPENDED)}.`
       : 'Replication has ended permanently.',
@@ -196,18 +217,15 @@ export function assessPromoted(status: Status): Assessment {
   };
 }
 
-/** A promotion is called complete only if every member serves. Returns other verdicts unchanged. */
-export function nameAbsentMembers(assessment: Assessment, status: Status): Assessment {
-  const { promotion, member_lists, old_source } = status;
+/** A promotion is called complete only if every member serves. */
+function announcePromotion({ promotion, member_lists }: Status): string {
   // A passive or restarted instance does not have the promotion's result.
   const down = member_lists?.destination.members.filter(({ responds }) => responds === false) ?? [];
   const absent = promotion?.not_serving?.map(({ name }) => name);
   const names = absent ?? down.map(({ name, id }) => name || id);
-  if (names.length === 0 || old_source?.state === 'standby') return assessment;
+  if (names.length === 0) return 'Promotion complete';
   const list = names.join(', ');
-  const note = absent ? `${list} did not serve` : `no response from ${list}`;
-  const text = assessment.text.replace(/^Promotion complete/, () => `Promoted (${note})`);
-  return { ...assessment, text };
+  return absent ? `Promoted (${list} did not serve)` : `Promoted (no response from ${list})`;
 }
 
 function nextStep(status: Status): string {
@@ -215,7 +233,7 @@ function nextStep(status: Status): string {
     return 'Leave etcd-syncer running until the leases are settled.';
   return configurationIn(status) === 'zookeeper'
     ? 'Leave etcd-syncer running until the ensemble is shut down for good: it reports if the ensemble returns.'
-    : 'Leave etcd-syncer running: when the old source returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
+    : 'Leave etcd-syncer running: when the old primary returns, it saves the writes that only that cluster has. Then run `etcd-syncer failback`.';
 }
 
 export function assessFailback(failback: FailbackStatus): Assessment {
@@ -224,6 +242,6 @@ export function assessFailback(failback: FailbackStatus): Assessment {
     state: 'warning',
     text: 'A failback is in progress: the promoted cluster has no standby yet',
     detail: `${capitalize(describeFailbackStep(failback))}.`,
-    action: 'Leave etcd-syncer running, and keep clients away from the old source.',
+    action: 'Leave etcd-syncer running, and keep clients away from the old primary.',
   };
 }

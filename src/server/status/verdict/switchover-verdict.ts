@@ -13,7 +13,7 @@ const WHEN_STUCK: Partial<Record<ActiveSwitchover['step'], { effect: string; act
   claiming: {
     effect: 'neither cluster accepts writes',
     action:
-      "Start the source's members, or restore their connection to etcd-syncer. If they are all stopped for good, run `etcd-syncer switchover --force`.",
+      "Start the primary's members, or restore their connection to etcd-syncer. If they are all stopped for good, run `etcd-syncer switchover --force`.",
   },
   promoting: {
     effect: 'neither cluster accepts writes',
@@ -21,9 +21,9 @@ const WHEN_STUCK: Partial<Record<ActiveSwitchover['step'], { effect: string; act
       "Start the standby's members, or restore their connection to etcd-syncer. The switchover then completes automatically. If it does not although most are connected, stop every instance, and run `etcd-syncer promote --accept-loss --standby-only` for the standby.",
   },
   'rolling-back': {
-    effect: 'the source still depends on etcd-syncer for its quorum',
+    effect: 'the primary still depends on etcd-syncer for its quorum',
     action:
-      "Leave etcd-syncer running, and start the source's members. If the source is permanently lost, run `etcd-syncer promote --accept-loss`.",
+      "Leave etcd-syncer running, and start the primary's members. If the primary is permanently lost, run `etcd-syncer promote --accept-loss`.",
   },
 };
 

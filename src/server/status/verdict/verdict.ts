@@ -14,6 +14,7 @@ import {
 import { type Assessment, capitalize, type Verdict } from '../fields/assessment.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
 import type { TakeoverBlocker } from '../fields/ha-status.ts';
+import { standbyMemberName } from '../fields/member-list.ts';
 import type { Phase } from '../fields/phase.ts';
 import { describeBytes, describeCount } from '../fields/phase.ts';
 import { isRehearsalOpen } from '../fields/rehearsal-status.ts';
@@ -31,7 +32,6 @@ import {
   assessPromoting,
   assessRehearsal,
   assessUndo,
-  nameAbsentMembers,
 } from './promotion-verdict.ts';
 import { assessSwitchover } from './switchover-verdict.ts';
 
@@ -61,7 +61,7 @@ type Side = NonNullable<Verdict['side']>;
  * The advice includes --endpoints because etcdctl would otherwise query the local cluster, which is
  * usually the standby.
  */
-const CHECK_ETCD = 'Check the source: `etcdctl --endpoints=SOURCE endpoint status --cluster`.';
+const CHECK_ETCD = 'Check the primary: `etcdctl --endpoints=SOURCE endpoint status --cluster`.';
 const CHECK_ZOOKEEPER =
   "Send `srvr` to each ZooKeeper server's client port to see whether it is running and which one is the leader.";
 const FAILOVER_HINT =
@@ -81,7 +81,7 @@ export class VerdictTracker {
   verdictOf(status: Status, nowMs: number): Verdict {
     const isConnecting = this.#isConnecting(status.phase, nowMs);
     const assessed = applyConditions(assess(status, isConnecting, nowMs), status, nowMs);
-    const { kind, seconds = 0, hint, ...assessment } = nameAbsentMembers(assessed, status);
+    const { kind, seconds = 0, hint, ...assessment } = assessed;
     const { side, code } = assessment;
     if (kind !== this.#kind) {
       this.#kind = kind;
@@ -183,7 +183,7 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
   if (phase === 'catching-up' && status.replica?.members.some(needsSnapshot)) {
     const sending = status.replica.members.find(({ snapshot }) => snapshot !== undefined);
     const detail = sending?.snapshot
-      ? `Member ${sending.id}: ${describeSnapshot(sending.snapshot)}.`
+      ? `Member ${standbyMemberName(status.member_lists, sending.id)}: ${describeSnapshot(sending.snapshot)}.`
       : '';
     return { kind: 'database', state: 'warning', text: SEEDING, detail, side: 'destination' };
   }
@@ -197,7 +197,7 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
       seconds: lag.seconds,
       side: 'destination',
       state: lag.seconds > LAG_ALERT_SECONDS ? 'bad' : 'warning',
-      text: `The destination is ${formatSeconds(lag.seconds)} behind the source`,
+      text: `The standby is ${formatSeconds(lag.seconds)} behind the primary`,
       detail: `${formatEntries(lag.entries)} pending, ${formatBytes(lag.bytes)}.`,
       action: 'If the lag is shrinking, wait. Otherwise see EtcdSyncerLagging in docs/runbooks.md.',
     };
@@ -212,7 +212,7 @@ function assessAdoption(
   const assessment = { kind: 'adoption', state: 'warning' } as const;
   if (adoption !== undefined) {
     const detail = adoption.waiting_for ? `Waiting for ${adoption.waiting_for}.` : '';
-    return { ...assessment, text: `Adopting the destination (${adoption.step})`, detail };
+    return { ...assessment, text: `Adopting the standby (${adoption.step})`, detail };
   }
   const { code, message, at = '' } = last_errors.at(-1) ?? {};
   if (phase !== 'seating' || !(nowMs - Date.parse(at) < CAUSE_WINDOW_MS)) return undefined;
@@ -262,7 +262,7 @@ function findFault(status: Status): Fault | undefined {
   const atSource = isFull && configuration === 'zookeeper' ? undefined : sourceFault(status);
   if (atSource !== undefined) return atSource;
   if (isFull) {
-    const cause = destination.blocked ? blockedFault(status).text : 'The destination is behind';
+    const cause = destination.blocked ? blockedFault(status).text : 'The standby is behind';
     return logFullFault(cause, configuration);
   }
   // In replica mode, etcd-syncer does not lead the standby before it has the source's data.
@@ -311,12 +311,12 @@ function sourceFault(status: Status): Fault | undefined {
   const action = configuration === 'zookeeper' ? CHECK_ZOOKEEPER : CHECK_ETCD;
   const advice = { side: 'source', action, hint: FAILOVER_HINT } as const;
   if (!isConnected(status)) {
-    const text = 'No source member is responding: new entries are not arriving';
+    const text = 'No primary member is responding: new entries are not arriving';
     return { kind: 'no stream', text, ...advice };
   }
   if (!isSilent(status)) return undefined;
   const seconds = status.source.silent_seconds;
-  const subject = configuration === 'watch' ? 'The source' : "The source's leader";
+  const subject = configuration === 'watch' ? 'The primary' : "The primary's leader";
   const text = `${subject} has been silent for ${formatSeconds(seconds)}: new entries are not arriving`;
   return { kind: 'silent', seconds, text, ...advice };
 }
@@ -327,28 +327,29 @@ function logFullFault(cause: string, configuration: Configuration): Fault {
   return {
     kind: 'log full',
     side: 'destination',
-    text: `${cause}, and the ${buffersInMemory ? 'in-memory queue' : 'local log'} is full: no new entries are accepted from the source`,
+    text: `${cause}, and the ${buffersInMemory ? 'in-memory queue' : 'local log'} is full: no new entries are accepted from the primary`,
     code,
     action: actionOf(code, configuration),
   };
 }
 
-function blockedFault({ replica }: Status): Fault {
+function blockedFault({ replica, member_lists }: Status): Fault {
   const fault = { kind: 'blocked', side: 'destination' } as const;
   if (replica === undefined) {
     return {
       ...fault,
-      text: 'The destination is not accepting writes',
-      action: `Check the destination: \`etcdctl --endpoints=DESTINATION endpoint status --cluster\`. Replication resumes automatically.`,
+      text: 'The standby is not accepting writes',
+      action: `Check the standby: \`etcdctl --endpoints=DESTINATION endpoint status --cluster\`. Replication resumes automatically.`,
     };
   }
   const members = replica.members.filter(({ non_voting }) => !non_voting);
   const away = members.filter(({ state }) => state === 'away');
+  const names = away.map(({ id }) => standbyMemberName(member_lists, id));
   return 2 * away.length >= members.length
     ? {
         ...fault,
         text: 'The standby has no quorum: too few members are connected',
-        action: `Start these standby members, or check that they can reach the virtual members' ports: ${away.map(({ id }) => id).join(', ')}. Replication resumes automatically.`,
+        action: `Start these standby members, or check that they can reach the virtual members' ports: ${names.join(', ')}. Replication resumes automatically.`,
       }
     : {
         ...fault,
@@ -366,7 +367,7 @@ function assessReplicating(status: Status): Assessment {
     ...(v2_keys === undefined ? [] : ['Keys of the v2 API are not replicated.']),
     ...(destination.merged === true ? [MERGED] : []),
   ].join(' ');
-  const text = 'The destination is keeping up with the source';
+  const text = 'The standby is keeping up with the primary';
   return { kind: 'fine', state: 'good', text, detail, despite: 'Replicating' };
 }
 
@@ -413,20 +414,20 @@ function assessStopped({ last_errors }: Status): Assessment {
   return { kind: 'stopped', side, state: 'bad', text: 'Replication has stopped', detail: '' };
 }
 
-const SEEDING = "Sending a snapshot of the source to the standby's members";
+const SEEDING = "Sending a snapshot of the primary to the standby's members";
 
 const MERGED =
-  'Keys that only the destination has are kept (--on-nonempty=merge), including any whose deletion at the source etcd-syncer missed.';
+  'Keys that only the standby has are kept (--on-nonempty=merge), including any whose deletion at the primary etcd-syncer missed.';
 
 const PHASE_TEXT = {
   starting: 'Starting',
-  seating: 'Connecting to the source',
-  'catching-up': 'Catching up with the source',
+  seating: 'Connecting to the primary',
+  'catching-up': 'Catching up with the primary',
   draining: 'Stopping: waiting for writes in flight',
 } as const;
 
 function assessBootstrap(progress: Status['bootstrap']): Assessment {
-  const text = 'Copying a snapshot of the source to the destination';
+  const text = 'Copying a snapshot of the primary to the standby';
   const assessment = { kind: 'snapshot', state: 'warning', text } as const;
   if (progress === undefined) return { ...assessment, detail: '' };
   const { step, writes } = progress;
