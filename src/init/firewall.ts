@@ -27,9 +27,9 @@ export function firewallRules(
   // After a failback, a mirror's learner is a member of the destination.
   const later = isReplica ? '' : ', for a failback';
   return [
-    outbound('source', config.sourceEndpoints, hasLearner ? sourcePeers : []),
-    outbound('destination', config.destEndpoints, hasLearner ? peerUrlsOf(dest) : []),
-    ...(hasLearner ? [inbound('source', source), inbound('destination', dest) + later] : []),
+    outbound('primary', config.sourceEndpoints, hasLearner ? sourcePeers : []),
+    outbound('standby', config.destEndpoints, hasLearner ? peerUrlsOf(dest) : []),
+    ...(hasLearner ? [inbound('primary', source), inbound('standby', dest) + later] : []),
   ];
 }
 

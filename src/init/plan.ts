@@ -31,7 +31,7 @@ export interface Plan {
 const DEFAULT_MAX_MEMBERS = 5;
 const HISTORY_HOURS = 24;
 const REPLICA_COST =
-  'The standby is dedicated, and serves only serializable reads while etcd-syncer or the source is down.';
+  'The standby is dedicated, and serves only serializable reads while etcd-syncer or the primary is down.';
 const SWAPPED = 'check that --source-endpoints and --dest-endpoints are not swapped';
 
 /** Throws if the clusters cannot be paired as given, or MissingInput. */
@@ -97,11 +97,11 @@ function withGiven(choices: readonly Choice[], given: Settings): Choice[] {
 
 function refuseWrongPair({ source, dest, config }: Facts): void {
   if (source.clusterId === dest.clusterId) {
-    const text = `the source and the destination are both cluster ${source.clusterId.toString(16)}: correct --dest-endpoints or, if it is another cluster, create it with another --initial-cluster-token`;
+    const text = `the primary and the standby are both cluster ${source.clusterId.toString(16)}: correct --dest-endpoints or, if it is another cluster, create it with another --initial-cluster-token`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   if (source.isStandby) {
-    const text = `the source is a standby in replica mode: ${SWAPPED}`;
+    const text = `--source-endpoints names a standby in replica mode: ${SWAPPED}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   // Only `merge` deletes nothing.
@@ -109,7 +109,7 @@ function refuseWrongPair({ source, dest, config }: Facts): void {
   if (wouldEmpty && dest.foreignKeys !== undefined)
     throw new SyncerError(
       'DEST_NOT_EMPTY',
-      `the source is empty, but ${dest.foreignKeys}: ${SWAPPED}`,
+      `the primary is empty, but ${dest.foreignKeys}: ${SWAPPED}`,
     );
   if (source.contents === undefined && config.source !== 'watch') {
     const text = `${config.sourceUser} lacks the root role, which a learner needs: choose another --source-user, or --source=watch`;
@@ -136,9 +136,8 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   if (config.mode === 'replica') return ['replica', `Replica mode, as requested. ${REPLICA_COST}`];
   if (dest.isStandby) {
     if (given.mode === undefined)
-      return ['replica', 'Replica mode, because the destination already is such a standby.'];
-    const text =
-      'the destination is a standby in replica mode, so it cannot be a mirror: omit --mode';
+      return ['replica', 'Replica mode, because the standby already uses it.'];
+    const text = 'the standby is in replica mode, so it cannot be a mirror: omit --mode';
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const noLearner = given.source === undefined ? findLearnerObstacle(facts) : undefined;
@@ -148,7 +147,7 @@ function chooseConfiguration(facts: Facts): [Configuration, reason: string] {
   const costs = mirrorCosts(source);
   if (costs.length === 0) {
     const reason =
-      'Mirror mode, because the source has no locks, registrations, simple tokens or high revision. If it will get them, see docs/choosing.md.';
+      'Mirror mode, because the primary has no locks, registrations, simple tokens or high revision. If it will get them, see docs/choosing.md.';
     return ['raft', source.usage === undefined ? 'Mirror mode, which suits most data.' : reason];
   }
   const isKubernetes = source.contents?.isKubernetes === true;
@@ -172,17 +171,17 @@ function findReasonToMirror(facts: Facts): string | undefined {
     );
   if (ignored !== undefined) return `--${ignored.flag} does not apply in replica mode`;
   if (lacksStandbyCertificate(facts)) return 'replica mode needs --dest-pki';
-  if (dest.hasAuth && !source.hasAuth) return "replica mode would turn off the destination's auth";
+  if (dest.hasAuth && !source.hasAuth) return "replica mode would turn off the standby's auth";
   return replicaFailure && `replica mode fails a check (${replicaFailure})`;
 }
 
 function findLearnerObstacle({ source, config }: Facts): string | undefined {
   const manager = source.contents?.manager;
-  if (manager !== undefined) return `the source is managed by ${manager}`;
+  if (manager !== undefined) return `the primary is managed by ${manager}`;
   if (config.sourcePeers.length > 0) return undefined;
-  if (peerUrlsOf(source).length === 0) return 'the source is a proxy, which lists no peer URLs';
+  if (peerUrlsOf(source).length === 0) return 'the primary is a proxy, which lists no peer URLs';
   return hasOnlyLocalPeers(source, config.sourceEndpoints)
-    ? 'the source is on another host, and its peer URLs are loopback addresses'
+    ? 'the primary is on another host, and its peer URLs are loopback addresses'
     : undefined;
 }
 
@@ -193,15 +192,15 @@ function findReplicaObstacle({ config, given, source, dest }: Facts): string | u
   if (config.auth === 'skip' || config.destKeepUsers.length > 0)
     return 'replica mode copies all users and roles';
   if (source.contents === undefined || dest.contents === undefined)
-    return 'replica mode needs the root role at the destination';
+    return 'replica mode needs the root role at the standby';
   if (dest.contents.manager !== undefined)
-    return `the destination is managed by ${dest.contents.manager}`;
+    return `the standby is managed by ${dest.contents.manager}`;
   if (dest.contents.wasWritten || given.onNonempty !== undefined)
-    return 'replica mode needs a destination that was never written to';
+    return 'replica mode needs a standby that was never written to';
   if (config.standbyPeers.length + peerUrlsOf(dest).length === 0)
-    return 'the destination is a proxy, which lists no peer URLs';
+    return 'the standby is a proxy, which lists no peer URLs';
   if (config.standbyPeers.length === 0 && hasOnlyLocalPeers(dest, config.destEndpoints))
-    return "replica mode cannot reach the destination's peer URLs, which are loopback addresses";
+    return "replica mode cannot reach the standby's peer URLs, which are loopback addresses";
   if (hasPeerTls(source) !== hasPeerTls(dest)) return 'only one cluster has TLS on its peer ports';
   try {
     requireCompatibleVersions([source.contents.version], [dest.contents.version]);
@@ -252,9 +251,9 @@ function chooseDestinationLogin({ source, dest, config }: Facts): Choice[] {
   // Without the root role, a watch cannot copy users and roles.
   if (source.contents === undefined) return [];
   if (dest.hasAuth || sourceUser === undefined || sourcePasswordFile === undefined)
-    throw missingUser('dest', 'the destination will have auth enabled, as the source has');
+    throw missingUser('dest', 'the standby will have auth enabled, as the primary has');
   const reason =
-    "The destination gets the source's users, and auth is then enabled there, so etcd-syncer needs this login.";
+    "The standby gets the primary's users, and auth is then enabled there, so etcd-syncer needs this login.";
   return [{ reason, settings: { destUser: sourceUser, destPasswordFile: sourcePasswordFile } }];
 }
 
@@ -263,9 +262,7 @@ function chooseLimits({ dest, config }: Facts): Choice[] {
     name => dest[name] !== undefined && dest[name] !== config[name],
   );
   const settings = Object.fromEntries(differing.map(name => [name, String(dest[name])]));
-  return differing.length === 0
-    ? []
-    : [{ reason: "The destination's limits, as measured.", settings }];
+  return differing.length === 0 ? [] : [{ reason: "The standby's limits, as measured.", settings }];
 }
 
 function chooseLearner(facts: Facts, isReplica: boolean): Choice[] {
@@ -275,25 +272,25 @@ function chooseLearner(facts: Facts, isReplica: boolean): Choice[] {
   if (hasPeerTls(source) && !(own ?? config.peerTrustedCaFile ?? config.peerCertFile))
     throw missingPki(
       'source',
-      "the source's peer ports use TLS",
+      "the primary's peer ports use TLS",
       'set --peer-trusted-ca-file, --peer-cert-file and --peer-key-file, or --source=watch',
     );
   if (isReplica && lacksStandbyCertificate(facts))
     throw missingPki(
       'dest',
-      "the destination's peer ports use TLS",
+      "the standby's peer ports use TLS",
       'set --standby-peer-trusted-ca-file, --standby-peer-cert-file and --standby-peer-key-file',
     );
   const isSecured = (own ?? config.peerCertFile) !== undefined;
   const choices = [chooseAddress(facts, isReplica, isSecured ? 'https' : 'http')];
   if (own !== undefined) {
     const settings = { peerTrustedCaFile: own.ca, peerCertFile: own.cert, peerKeyFile: own.key };
-    choices.push({ reason: "Mutual TLS with the source's members.", settings });
+    choices.push({ reason: "Mutual TLS with the primary's members.", settings });
   }
   if (standby !== undefined) {
     const { ca, cert, key } = standby;
     choices.push({
-      reason: `Mutual TLS with the destination's members${isReplica ? '' : ', after a failback'}.`,
+      reason: `Mutual TLS with the standby's members${isReplica ? '' : ', after a failback'}.`,
       settings: {
         standbyPeerTrustedCaFile: ca,
         standbyPeerCertFile: cert,
@@ -321,7 +318,7 @@ function chooseAddress(facts: Facts, isReplica: boolean, scheme: string): Choice
     join: true,
     ...(needsPorts && { virtualMemberPorts: `${port + 1}-${port + 2 * size + 2}` }),
   };
-  const joins = 'etcd-syncer adds itself to the source as a learner';
+  const joins = 'etcd-syncer adds itself to the primary as a learner';
   if (advertised !== undefined || (listened !== undefined && !isWildcard(listened))) {
     // The given address may be translated, or move between hosts.
     const listenPeerUrls = [`${new URL(listened ?? advertised ?? '').protocol}//0.0.0.0:${port}`];
@@ -330,7 +327,7 @@ function chooseAddress(facts: Facts, isReplica: boolean, scheme: string): Choice
   const candidates = [...host.addresses.source, ...(isReplica ? host.addresses.dest : [])];
   const address = candidates.find(each => !LOOPBACK.test(each)) ?? candidates[0];
   if (address === undefined) {
-    const text = `this host has no route to the source's peer URLs (${peerUrlsOf(source).join(', ')}): set --source-peers, or --source=watch`;
+    const text = `this host has no route to the primary's peer URLs (${peerUrlsOf(source).join(', ')}): set --source-peers, or --source=watch`;
     throw new SyncerError('PEER_UNREACHABLE', text);
   }
   const protocol = listened === undefined ? `${scheme}:` : new URL(listened).protocol;
@@ -359,7 +356,7 @@ function chooseLogSize({ given, config, source: { writeRate } }: Facts): Choice[
     given.historyRetention === undefined ? HISTORY_HOURS * 3_600 : config.historyRetention;
   const logMaxSize = raisedLogSize({ ...config, historyRetention }, writeRate);
   if (logMaxSize === undefined) return [];
-  const reason = `The history needs a log-max-size of ${logMaxSize}, because the source wrote ${describeRate(writeRate)}.`;
+  const reason = `The history needs a log-max-size of ${logMaxSize}, because the primary wrote ${describeRate(writeRate)}.`;
   return [{ reason, settings: { logMaxSize } }];
 }
 
@@ -375,7 +372,7 @@ function chooseChecks({ source, given }: Facts, isReplica: boolean): Choice {
     return { reason, settings: {} };
   }
   const reason =
-    "Compare both clusters' hashes daily. One source member applies no writes while it computes its hash.";
+    "Compare both clusters' hashes daily. One of the primary's members applies no writes while it computes its hash.";
   return { reason, settings: { checkInterval: '24h' } };
 }
 
@@ -384,7 +381,7 @@ function chooseProcess({ host, config }: Facts): Choice[] {
   return [
     { reason: 'The local log and state. It holds a copy of all data.', settings: { dataDir } },
     {
-      reason: 'Stay up after a promotion, to watch the old source and for a failback.',
+      reason: 'Stay up after a promotion, to watch the old primary and for a failback.',
       settings: { afterPromote: true },
     },
     ...(httpListen === config.httpListen

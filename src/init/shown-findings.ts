@@ -7,7 +7,9 @@ const SIZING_CHECKS = [DISK_SPACE_CHECK, HISTORY_CHECK];
 const ROUTINE_CHECKS = ['operators', 'without a seat', 'source reaches us'];
 
 /** `init` prints every finding of `preflight`, except those that are known to need no action. */
-export function isShownByInit({ check, state }: Finding): boolean {
+export function isShownByInit({ check, state, code }: Finding): boolean {
+  // `init` prints the commands for this among its next steps.
+  if (code === 'DEST_REVISION_LOW') return false;
   if (state === 'ok') return SIZING_CHECKS.includes(check);
   return state === 'error' || state === 'warning' || !ROUTINE_CHECKS.includes(check);
 }

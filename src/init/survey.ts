@@ -172,7 +172,7 @@ function likelyMistake(side: Side, config: Config, code: ErrorCode): string | un
   if (code === 'DEST_PERMISSION')
     return `--dest-user needs to read and write the replicated keys, and those under ${config.checkpointPrefix}`;
   if (code === 'TLS_UNTRUSTED')
-    return "check that the source's and the destination's folders or files are not swapped";
+    return "check that the primary's and the standby's folders or files are not swapped";
   return undefined;
 }
 

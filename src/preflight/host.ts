@@ -107,7 +107,7 @@ export async function checkSnapshotSpace(
 ): Promise<Finding> {
   const check = 'snapshot space';
   const free = await inNearestExisting(resolve(dataDir.path), freeBytes);
-  const text = `${formatBytes(free)} free; a snapshot of the source and the state built from it need ${formatBytes(2 * bytes)}`;
+  const text = `${formatBytes(free)} free; a snapshot of the primary and the state built from it need ${formatBytes(2 * bytes)}`;
   return free < 2 * bytes ? warning(check, 'DISK_SPACE', text) : ok(check, text);
 }
 

@@ -69,9 +69,9 @@ export function evaluateRetention(
   if (limits.historyRetention === 0) return [];
   if (rate === undefined)
     return [
-      unknown(HISTORY_CHECK, "the source's write rate is not known from its members' /metrics"),
+      unknown(HISTORY_CHECK, "the primary's write rate is not known from its members' /metrics"),
     ];
-  const load = `the source wrote ${describeRate(rate)}`;
+  const load = `the primary wrote ${describeRate(rate)}`;
   const period = `a history of ${formatSeconds(limits.historyRetention)}`;
   const ofDisk = isDiskShort ? ', but the lack of disk space can shorten or prevent it' : '';
   const ofSample = isSample(rate) ? '; check again under its usual load' : '';

@@ -46,7 +46,7 @@ export class V2Keys {
 }
 
 export function v2KeysSkippedError(): SyncerError {
-  const text = 'the source has keys in the v2 API, which are not replicated';
+  const text = 'the primary has keys in the v2 API, which are not replicated';
   return new SyncerError('V2_KEYS_LEFT_OUT', text);
 }
 

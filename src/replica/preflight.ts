@@ -61,7 +61,7 @@ export async function* replicaPreflight(given: SourcePreflightOptions): AsyncGen
   yield* await collectFindings('direction', async () => {
     record = (await switchoverFile(given.config.dataDir).read()) ?? NO_SWITCHOVER;
     if (record.count % 2 === 0) return [];
-    return ok('direction', 'reversed by a switchover: the configured standby is now the source');
+    return ok('direction', 'reversed by a switchover: the configured standby is now the primary');
   });
   if (record.pending !== undefined) {
     const text =
@@ -232,8 +232,8 @@ function describe(cluster: StandbyCluster): Finding {
   const { real, virtual } = cluster;
   const members = `${real.length} real and ${virtual.length} virtual members`;
   const contents = isSeeded(cluster)
-    ? 'already seeded from this source'
-    : 'new, and will be seeded from the source';
+    ? 'already seeded from this primary'
+    : 'new, and will be seeded from the primary';
   return ok('standby', `${members}; ${contents}`);
 }
 
@@ -263,7 +263,7 @@ async function checkVersions(
   if (problem !== undefined && isSeeded(cluster))
     return warning(check, 'STANDBY_PATCH_FIRST', problem);
   if (problem !== undefined) throw new SyncerError('STANDBY_VERSION', problem);
-  const text = `the source runs ${sourceVersions.join(', ')} and the standby runs ${standbyVersions.join(', ')}`;
+  const text = `the primary runs ${sourceVersions.join(', ')} and the standby runs ${standbyVersions.join(', ')}`;
   if (mayDiffer(sourceVersions, standbyVersions))
     return warning(check, 'STANDBY_RELEASE_DIFFERS', text);
   return ok(check, text);

@@ -234,6 +234,7 @@ export class Server<M extends Mode = Mode> {
     const dns = resolver.problems;
     const tasks = runningTasks();
     const { mismatch } = this.#endpoints;
+    const { isKubernetes, rejection } = this.#clients.clients;
     const primary_record = this.#primary.statusIn({ ...common, ...(promotion && { promotion }) });
     const facts = {
       ...withConfiguration(common, config),
@@ -241,6 +242,7 @@ export class Server<M extends Mode = Mode> {
       ...(tasks.length > 0 && { tasks }),
       ...(history && { history }),
       ...(promotion && { promotion: afterConfirmation(promotion, primary_record) }),
+      ...(isKubernetes && rejection && { api_servers_rejected: true as const }),
       ...(mismatch !== undefined && { config_error: mismatch }),
       ...(Object.keys(promotion_options).length > 0 && { promotion_options }),
       primary_record,

@@ -143,7 +143,12 @@ describe.each([
       expect(await site.exec(['preflight', '--config=etcd-syncer.yaml'])).toMatchObject({
         code: 0,
       });
-      await site.expectReplication(result);
+      await site.expectReplication(result, async () => {
+        const { output } = await site.exec(['status', '--config=etcd-syncer.yaml']);
+        expect(output).toMatch(/with new TLS settings/);
+        expect(/primary's\s+API\s+servers/.test(output)).toBe(key === KUBERNETES_KEY);
+        return true;
+      });
     },
   );
 
@@ -341,7 +346,7 @@ longTest('a destination with keys needs a decision, and its limits are measured'
   });
   await site.dest.etcdctl(['put', 'theirs', 'value']);
   const swapped = await site.init('--on-nonempty=prune');
-  expect(swapped).toEqual({ code: 3, output: expect.stringMatching(/source is empty.*swapped/) });
+  expect(swapped).toEqual({ code: 3, output: expect.stringMatching(/primary is empty.*swapped/) });
   await site.source.etcdctl(['put', 'ours', 'value']);
   expect((await site.init()).output).toMatch(/DEST_NOT_EMPTY.*"theirs".*--on-nonempty=merge/);
   expect(readdirSync(site.dir)).toEqual([]);
@@ -403,7 +408,7 @@ longTest('an existing file is kept, and preflight warns of auth without --dest-u
     ).output;
   expect(await preflight()).not.toContain('AUTH_HELD');
   await enableAuth(site.source);
-  expect(await preflight()).toMatch(/WARNING +destination login +AUTH_HELD.*--dest-user/);
+  expect(await preflight()).toMatch(/WARNING +standby login +AUTH_HELD.*--dest-user/);
 });
 
 longTest('a peer port and swapped folders are named as the likely mistake', async () => {

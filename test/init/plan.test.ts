@@ -116,13 +116,8 @@ describe('the source and the mode', () => {
 
   test.each<[string, Case, string, string]>([
     ["Kubernetes' data", k8s({}), 'raft', 'replica'],
-    [
-      'already is such a standby',
-      { dest: { isStandby: true, contents: undefined } },
-      'raft',
-      'replica',
-    ],
-    ['source is managed by k3s', { source: MANAGED }, 'watch', 'mirror'],
+    ['already uses it', { dest: { isStandby: true, contents: undefined } }, 'raft', 'replica'],
+    ['primary is managed by k3s', { source: MANAGED }, 'watch', 'mirror'],
     ['on another host', { source: local }, 'watch', 'mirror'],
     ['as requested', k8s({ given: { mode: 'mirror' } }), 'raft', 'mirror'],
     ['as requested', k8s({ given: { source: 'watch' } }), 'watch', 'mirror'],
@@ -130,7 +125,7 @@ describe('the source and the mode', () => {
     ['select or rename', k8s({ given: { prefix: ['/registry/'] } }), 'raft', 'mirror'],
     ['all users', k8s({ given: { auth: 'skip' } }), 'raft', 'mirror'],
     ['never written to', k8s({ dest: { contents: USED } }), 'raft', 'mirror'],
-    ['destination is managed', k8s({ dest: MANAGED }), 'raft', 'mirror'],
+    ['standby is managed', k8s({ dest: MANAGED }), 'raft', 'mirror'],
     ['loopback', k8s({ dest: local }), 'raft', 'mirror'],
     ['only one cluster has TLS', k8s({ dest: membersAt(1, 1, 'https') }), 'raft', 'mirror'],
     [
@@ -145,7 +140,7 @@ describe('the source and the mode', () => {
   });
 
   test('a watch gets no option of a learner', () => {
-    expect(textOf({ source: managed })).not.toMatch(/^(join|listen-peer-urls|history-retention):/m);
+    expect(textOf({ source: MANAGED })).not.toMatch(/^(join|listen-peer-urls|history-retention):/m);
   });
 
   test("replica mode does not pause Kubernetes' source for checks that compactions give", () => {
@@ -156,9 +151,9 @@ describe('the source and the mode', () => {
 
 test.each<[RegExp, Case]>([
   [/both cluster a/, { dest: { clusterId: 0xan } }],
-  [/source is a standby.*swapped/, { source: { isStandby: true } }],
+  [/names a standby.*swapped/, { source: { isStandby: true } }],
   [
-    /source is empty.*swapped/,
+    /primary is empty.*swapped/,
     { source: { contents: EMPTY }, dest: OCCUPIED, given: { onNonempty: 'prune' } },
   ],
   [/swapped.*--on-nonempty=merge/, { dest: OCCUPIED }],
@@ -266,21 +261,21 @@ test('the firewall rules name real addresses, and a watch needs no inbound one',
     return firewallRules(loadConfig(settings, {}), facts);
   };
   expect(rulesOf({ source: KUBERNETES })).toEqual([
-    'from this host to the source at 10.0.0.1:2379-2380',
-    'from this host to the destination at 10.1.0.1:2379-2380',
-    'from the source (10.0.0.1) to 10.1.0.9:2390-2402',
-    'from the destination (10.1.0.1) to 10.1.0.9:2390-2402',
+    'from this host to the primary at 10.0.0.1:2379-2380',
+    'from this host to the standby at 10.1.0.1:2379-2380',
+    'from the primary (10.0.0.1) to 10.1.0.9:2390-2402',
+    'from the standby (10.1.0.1) to 10.1.0.9:2390-2402',
   ]);
   expect(rulesOf({ given: { source: 'watch' } })).toEqual([
-    'from this host to the source at 10.0.0.1:2379',
-    'from this host to the destination at 10.1.0.1:2379',
+    'from this host to the primary at 10.0.0.1:2379',
+    'from this host to the standby at 10.1.0.1:2379',
   ]);
 });
 
 test('a proxy is given as the reason for a watch, or for mirror mode', () => {
   const proxy = { members: [{ clientUrls: ['10.0.0.3:2379'], peerUrls: [] }] };
   const reasonIn = (each: Case) => plan(factsOf(each)).summary[0];
-  expect(reasonIn({ source: proxy })).toMatch(/^A watch .* the source is a proxy/);
+  expect(reasonIn({ source: proxy })).toMatch(/^A watch .* the primary is a proxy/);
   expect(reasonIn({ source: KUBERNETES, dest: proxy })).toMatch(/^Mirror .* is a proxy/);
 });
 
@@ -336,7 +331,7 @@ describe("the source's applications", () => {
     ['as requested', { given: { mode: 'mirror' } }],
     ['never written to', { dest: { contents: USED } }],
     ['--bump-limit does not apply', { given: { bumpLimit: '9' } }],
-    ["destination's auth", { dest: { hasAuth: true } }],
+    ["standby's auth", { dest: { hasAuth: true } }],
   ])('get a mirror, and a note of its cost: %s', (reason, rest) => {
     const each = { ...rest, source: using(PROVIDER, LOCK) };
     expect(plan(factsOf(each)).summary[0]).toMatch(new RegExp(`^Mirror.*${reason}.*two holders`));

@@ -61,7 +61,7 @@ test('preflight reports whether a standby is usable', async () => {
     'standby reaches us': 'unknown',
   });
   expect(running.findings.find(({ code }) => code === 'LIMITS_DIFFER')?.text).toBe(
-    '1.5 MiB at the standby, 8.0 MiB at the source',
+    '1.5 MiB at the standby, 8.0 MiB at the primary',
   );
   const wrong = await preflight(pair, `--standby-peers=${pair.source.members[0]?.peerUrl}`);
   expect(wrong.states).toMatchObject({ standby: 'STANDBY_MEMBERS' });

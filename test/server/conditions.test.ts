@@ -78,6 +78,18 @@ test.each([
   expect(verdictOf(status).state).toBe('good');
 });
 
+test('unsafe revisions suggest replica mode only where a learner can join', () => {
+  const low = kubernetes(9_000, 'low');
+  expect(verdictOf(low).action).toContain('--mode=replica');
+  const watch = verdictOf({ ...low, source: { ...low.source, kind: 'watch' } });
+  expect(watch.action).toBe('Run the commands that `etcd-syncer lift` prints.');
+});
+
+test('without a prefix, none is said to match', () => {
+  const conditions = conditionsOf(mirror({ keys: { kubernetes: false, no_prefix: true } }), NOW_MS);
+  expect(conditions.find(({ name }) => name === 'filter')?.evidence).toMatch(/^no --prefix/);
+});
+
 test.each<[ConditionName, Condition['state'], string, Status, string?]>([
   ['source', 'met', 'evidence at its age limit', source({ caught_up_seconds: 30 })],
   [
@@ -110,6 +122,13 @@ test.each<[ConditionName, Condition['state'], string, Status, string?]>([
     'a member that does not apply',
     problem('STANDBY_NOT_APPLYING'),
     'STANDBY_NOT_APPLYING',
+  ],
+  [
+    'clients',
+    'unmet',
+    'another CA',
+    mirror({ api_servers_rejected: true }),
+    'TLS_CLIENTS_REJECTED',
   ],
   ['lag', 'met', 'a lag of 5 s', mirror({ lag: { entries: 1, bytes: 1, seconds: 5 } })],
   ['lag', 'unmet', 'a lag of 6 s', mirror({ lag: { entries: 1, bytes: 1, seconds: 6 } })],

@@ -30,11 +30,13 @@ const CHECK_LABELS: Readonly<Record<string, string>> = {
   seat: 'learner',
   'without a seat': 'watch fallback',
   'our certificates': 'local certificates',
-  'source reaches us': 'inbound from source',
+  'source reaches us': 'inbound from primary',
   'standby reaches us': 'inbound from standby',
   'limit of bytes': 'max request bytes',
   'limit of operations': 'max txn ops',
 };
+/** For the first word of the other names. */
+const ROLES: Readonly<Record<string, string>> = { source: 'primary', destination: 'standby' };
 
 const EXAMPLES = `
 Examples:
@@ -102,9 +104,14 @@ export function summaryOf(findings: readonly Finding[]): string {
   return code === undefined ? result : `${result} Begin with \`etcd-syncer explain ${code}\`.`;
 }
 
+function displayName(check: string): string {
+  const [first = '', ...rest] = check.split(' ');
+  return CHECK_LABELS[check] ?? [ROLES[first] ?? first, ...rest].join(' ');
+}
+
 export function printFinding({ check, state, code, text }: Finding): void {
   const message = code === undefined ? text : `${code}: ${text}`;
   const label = LABEL[state].padEnd(LABEL_WIDTH);
-  const name = (CHECK_LABELS[check] ?? check).padEnd(CHECK_WIDTH);
+  const name = displayName(check).padEnd(CHECK_WIDTH);
   process.stdout.write(`${label}  ${name}  ${printable(runnable(message))}\n`);
 }

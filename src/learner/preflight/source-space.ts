@@ -75,7 +75,7 @@ export function evaluateSpace(
   const link = `${((8 * neededBytesPerSecond) / 1e6).toPrecision(2)} Mbit/s`;
   const load =
     writes === 0
-      ? 'the source is currently idle'
+      ? 'the primary is currently idle'
       : `at ${formatCount(writes)} writes per second, a snapshot must transfer within ${formatCount(Math.floor(seconds))} s`;
   const text = `${usage} of ${formatBytes(quota)}${assumed}; ${load}`;
   if (usedBytes < NEARLY_FULL * quota && neededBytesPerSecond < SLOW_LINK_BYTES)

@@ -43,7 +43,7 @@ export async function describeSource(
 export async function checkManager(client: EtcdClient | undefined): Promise<readonly Finding[]> {
   const manager = client && (await detectManager(client));
   if (manager === undefined) return [];
-  const text = `the source appears to be managed by ${manager}: replication would stop. Use --source=watch with --mode=mirror, which needs no learner`;
+  const text = `the primary appears to be managed by ${manager}: replication would stop. Use --source=watch with --mode=mirror, which needs no learner`;
   return [warning('source managed by', 'SEAT_PROMOTED', text)];
 }
 
@@ -65,13 +65,13 @@ export function checkLearner(
   const learners = members.filter(({ isLearner }) => isLearner);
   if (learners.length >= config.sourceMaxLearners) {
     const [other] = learners;
-    const text = `the source has no free learner slot (--source=watch needs none): it is used by ${other?.id.toString(16)} at ${other?.peerUrls.join(', ')}`;
+    const text = `the primary has no free learner slot (--source=watch needs none): it is used by ${other?.id.toString(16)} at ${other?.peerUrls.join(', ')}`;
     // With --ha, the active instance may hold the slot under its own URL.
     if (config.ha) return unknown(check, `${text}, which may be the active instance`);
     return failed(check, 'SEAT_SLOT_TAKEN', text);
   }
   if (config.join)
-    return ok(check, 'the source has a free learner slot; --join will add the learner');
+    return ok(check, 'the primary has a free learner slot; --join will add the learner');
   const command = addCommand(config.name, urls, ownEndpoints('source', config));
   return failed(check, 'SEAT_MISSING', `no member has this instance's peer URL; run: ${command}`);
 }
@@ -89,12 +89,12 @@ export async function checkDataDirIdentity(
   if (storedClusterId === undefined) return ok(check, 'not used yet');
   const [storedId, sourceId] = [storedClusterId.toString(16), view.clusterId.toString(16)];
   if (storedId !== sourceId) {
-    const text = `belongs to cluster ${storedId}, but the source is cluster ${sourceId}`;
+    const text = `belongs to cluster ${storedId}, but the primary is cluster ${sourceId}`;
     return failed(check, 'SOURCE_CLUSTER_MISMATCH', text);
   }
   const identity = await config.dataDir.identity.read();
   if (config.join && identity !== undefined) await refuseIfLeft(config.dataDir, identity.memberId);
-  return ok(check, 'belongs to this source');
+  return ok(check, 'belongs to this primary');
 }
 
 /** Checks the source user's permissions. */
@@ -126,7 +126,7 @@ async function checkAnonymousAccess(config: SourceConfig, client: EtcdClient): P
     // etcd takes the certificate's common name as the user, and only root may list users. AuthStatus
     // would show whether auth is enabled, but 3.4 members cannot apply its raft entry.
     await client.userNames();
-    return ok(check, 'the user in --source-cert has the root role, or the source needs no login');
+    return ok(check, 'the user in --source-cert has the root role, or the primary needs no login');
   } catch (error) {
     if (!(error instanceof SyncerError) || !isSourceAccessDenied(error.code)) throw error;
     const problem =

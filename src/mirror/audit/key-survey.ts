@@ -50,6 +50,7 @@ export class KeySurvey {
     const empty = unmatched.map(prefix => fromByteString(prefix).toString());
     this.result = {
       kubernetes: isKubernetes,
+      ...(prefixes.length === 0 && { no_prefix: true }),
       unmatched: faulty.length > 0 ? text : undefined,
       empty_prefixes: empty.length > 0 ? empty : undefined,
     };

@@ -83,7 +83,7 @@ export async function checkDestinationPermissions(
   const limitations = (await mayCompact(client))
     ? []
     : [
-        'the destination cannot be compacted, so its database will grow',
+        'the standby cannot be compacted, so its database will grow',
         'promote refuses --bump-revision',
       ];
   const user = client.user ?? 'the destination user';
@@ -113,10 +113,12 @@ export async function checkDestinationLogin(
   try {
     if (!(await hasAuth(source))) return [];
   } catch (error) {
-    return [unknown(check, `cannot tell whether the source has auth enabled: ${errorText(error)}`)];
+    return [
+      unknown(check, `cannot tell whether the primary has auth enabled: ${errorText(error)}`),
+    ];
   }
   const text =
-    'the source has auth enabled, and etcd-syncer enables it at the destination only with a login there: set --dest-user=root and --dest-password-file';
+    'the primary has auth enabled, and etcd-syncer enables it at the standby only with a login there: set --dest-user=root and --dest-password-file';
   return [warning(check, 'AUTH_HELD', text)];
 }
 
@@ -136,7 +138,7 @@ export async function checkDestinationContents(
     sourceId === undefined ? {} : await readCheckpoint(client, checkpointKey(prefix, sourceId));
   if (checkpoint && isPromoted(checkpoint)) {
     if (!config.afterPromote) refusePromoted(checkpoint);
-    const text = 'the destination has been promoted: nothing is replicated until a failback';
+    const text = 'the standby has been promoted: nothing is replicated until a failback';
     return warning(check, 'DEST_PROMOTED', text);
   }
   if (checkpoint?.diverged !== undefined) {
@@ -145,7 +147,7 @@ export async function checkDestinationContents(
   const { onNonempty } = config;
   if (checkpoint?.keepsForeign === true && onNonempty === 'prune') {
     const text =
-      "the source was merged with other writers' keys; --on-nonempty=prune will delete those keys";
+      "the primary's keys were merged with other writers' keys; --on-nonempty=prune will delete those keys";
     return warning(check, 'DEST_NOT_EMPTY', text);
   }
   try {
@@ -156,12 +158,12 @@ export async function checkDestinationContents(
     const what =
       onNonempty === 'merge'
         ? 'existing keys will be kept'
-        : 'keys that the source lacks will be deleted';
+        : 'keys that the primary lacks will be deleted';
     return warning(check, error.code, `${error.message}; --on-nonempty=${onNonempty}: ${what}`);
   }
   return checkpoint === undefined
     ? ok(check, 'no keys under the destination prefixes')
-    : ok(check, `has a checkpoint of this source at index ${formatCount(checkpoint.index)}`);
+    : ok(check, `has a checkpoint of this primary at index ${formatCount(checkpoint.index)}`);
 }
 
 /**
@@ -175,7 +177,7 @@ export async function checkDestinationRevision(
 ): Promise<Finding> {
   const check = 'revisions';
   const revisions = await readRevisions(config, source, client);
-  if (!revisions.isSourceCurrent) return unknown(check, "the source's revision is not available");
+  if (!revisions.isSourceCurrent) return unknown(check, "the primary's revision is not available");
   const { state, text } = compareRevisions(revisions.source, revisions.destination);
   return state === 'high' ? ok(check, text) : notice(check, 'DEST_REVISION_LOW', text);
 }
@@ -209,7 +211,7 @@ function opsFinding(
   destinationLimit: Limit,
 ): Finding {
   const check = 'limit of operations';
-  const text = `--max-txn-ops is ${configured}, the destination accepts ${formatLimit(destinationLimit, formatCount)}`;
+  const text = `--max-txn-ops is ${configured}, the standby accepts ${formatLimit(destinationLimit, formatCount)}`;
   return configured > destinationLimit.value && destinationLimit.isExact
     ? failed(check, 'DEST_LIMITS', text)
     : ok(check, text);
@@ -224,8 +226,8 @@ function bytesFinding(
   const source =
     sourceLimit === undefined
       ? ''
-      : `, the source accepts ${formatLimit(sourceLimit, formatBytes)}`;
-  const text = `--max-request-bytes is ${formatBytes(configured)}, the destination accepts ${formatLimit(destinationLimit, formatBytes)}${source}`;
+      : `, the primary accepts ${formatLimit(sourceLimit, formatBytes)}`;
+  const text = `--max-request-bytes is ${formatBytes(configured)}, the standby accepts ${formatLimit(destinationLimit, formatBytes)}${source}`;
   if (configured > destinationLimit.value && destinationLimit.isExact)
     return failed(check, 'DEST_LIMITS', text);
   if (destinationLimit.isExact && (sourceLimit?.value ?? 0) > destinationLimit.value) {
@@ -290,7 +292,7 @@ export async function checkOtherSyncers(
       : warning(
           OTHER_SYNCERS_CHECK,
           'DEST_SHARED',
-          `cluster ${ids.join(', ')} is also replicated to this destination`,
+          `cluster ${ids.join(', ')} is also replicated to this standby`,
         );
   if (source === undefined || destIsClone) return [shared];
   const atSource = await checkpointsIfAllowed(source, checkpointPrefix);

@@ -97,7 +97,7 @@ async function* checkDestination(
   if (version === undefined) yield* members;
   else yield ok('destination members', `${version}; the endpoint does not serve /version`);
   if (allFailed && version === undefined) {
-    yield unknown('destination', 'remaining checks skipped: the destination is unreachable');
+    yield unknown('destination', 'remaining checks skipped: the standby is unreachable');
     return;
   }
   yield* await collectFindings('destination certificates', () =>
@@ -131,7 +131,7 @@ async function* checkDestination(
     yield* await collectFindings(QUOTA_CHECK, () => checkDestinationQuota(options, urls, tls));
   yield* await collectFindings('limits', () => checkRequestLimits(config, source, destination));
   if (config.source !== 'raft') {
-    const text = `--source=${config.source} does not compact the destination: start its members with --auto-compaction-retention`;
+    const text = `--source=${config.source} does not compact the standby: start its members with --auto-compaction-retention`;
     yield { check: 'compaction', state: 'notice', text };
   }
 }

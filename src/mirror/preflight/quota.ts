@@ -11,7 +11,7 @@ import {
 import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 
 export const QUOTA_CHECK = 'destination quota';
-const RAISE = "raise the destination's --quota-backend-bytes";
+const RAISE = "raise the standby's --quota-backend-bytes";
 
 type Sizes = readonly Pick<DatabaseSize, 'usedBytes' | 'quotaBytes'>[];
 
@@ -30,11 +30,11 @@ export async function checkDestinationQuota(
 
 export function evaluateQuota(source: Sizes, destination: Sizes, hasAllKeys: boolean): Finding {
   const quota = lowestQuota(destination);
-  if (quota === undefined) return unknown(QUOTA_CHECK, 'the destination does not serve /metrics');
-  if (quota === Number.POSITIVE_INFINITY) return ok(QUOTA_CHECK, 'the destination has no quota');
-  if (source.length === 0) return unknown(QUOTA_CHECK, 'the source does not report its size');
+  if (quota === undefined) return unknown(QUOTA_CHECK, 'the standby does not serve /metrics');
+  if (quota === Number.POSITIVE_INFINITY) return ok(QUOTA_CHECK, 'the standby has no quota');
+  if (source.length === 0) return unknown(QUOTA_CHECK, 'the primary does not report its size');
   const used = Math.max(...source.map(({ usedBytes }) => usedBytes));
-  const text = `the destination's quota is ${formatBytes(quota)}, and the source uses ${formatBytes(used)}`;
+  const text = `the standby's quota is ${formatBytes(quota)}, and the primary uses ${formatBytes(used)}`;
   // etcd does not report the size of a prefix.
   if (used > quota && !hasAllKeys)
     return warning(QUOTA_CHECK, 'DEST_NOSPACE', `${text}: check that the replicated keys fit`);
@@ -42,7 +42,7 @@ export function evaluateQuota(source: Sizes, destination: Sizes, hasAllKeys: boo
     return failed(
       QUOTA_CHECK,
       'DEST_NOSPACE',
-      `${text}: ${RAISE}, or compact the source if much of that is history`,
+      `${text}: ${RAISE}, or compact the primary if much of that is history`,
     );
   if (hasAllKeys && quota < (lowestQuota(source) ?? 0))
     return warning(QUOTA_CHECK, 'DEST_NOSPACE', `${text} but may outgrow it: ${RAISE}`);

@@ -29,7 +29,7 @@ export function unmatchedPrefixes(config: FilterConfig, hasKeys: HasKeys): strin
     const isMatched = prefix === '' || (hasKeys(bytes) ?? !prefix.includes('*'));
     if (isMatched) return [];
     const advice = wildcardAdvice('prefix', prefix) ?? 'Check its spelling';
-    return `--prefix=${prefix} matches no ${what} of the source, so nothing is replicated for it yet. ${advice}`;
+    return `--prefix=${prefix} matches no ${what} of the primary, so nothing is replicated for it yet. ${advice}`;
   });
   // Excluding keys that do not exist yet is normal, so only the form of an exclusion is checked.
   const exclusionWarnings = config.excludePrefix.flatMap(prefix => {
@@ -77,7 +77,7 @@ export async function checkPrefixes(
   if (whyUnknown !== undefined) {
     return [unknown(CHECK, `cannot check whether each --prefix matches anything: ${whyUnknown}`)];
   }
-  return prefixes.length === 0 ? [] : [ok(CHECK, 'each --prefix matches data at the source')];
+  return prefixes.length === 0 ? [] : [ok(CHECK, 'each --prefix matches data at the primary')];
 }
 
 /**

@@ -6,11 +6,11 @@ type Members = readonly Pick<Member, 'peerUrls' | 'clientUrls'>[];
 /** Says what forwarding grants at the source. */
 export function checkForwarding(isOn: boolean, source: Members, standby: Members): Finding {
   const check = 'forwarding';
-  if (!isOn) return ok(check, "off: the standby's clients cannot write to the source");
+  if (!isOn) return ok(check, "off: the standby's clients cannot write to the primary");
   const weakness = findWeakerPort(source, standby);
   if (weakness !== undefined) return warning(check, 'STANDBY_FORWARDS', weakness);
   const text =
-    "on: the source trusts the standby's logins, so the standby's CAs and peer ports grant root at the source";
+    "on: the primary trusts the standby's logins, so the standby's CAs and peer ports grant root at the primary";
   return notice(check, 'STANDBY_FORWARDS', text);
 }
 

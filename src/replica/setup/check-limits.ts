@@ -69,10 +69,10 @@ async function limitAt(port: ClientPort): Promise<Limit | undefined> {
 }
 
 function describe(atStandby: number, atSource: number): string {
-  return `${formatBytes(atStandby)} at the standby, ${formatBytes(atSource)} at the source`;
+  return `${formatBytes(atStandby)} at the standby, ${formatBytes(atSource)} at the primary`;
 }
 
 function unmeasured(check: string, flag: string): Finding {
-  const text = `could not read it at the client ports of both clusters: give the standby's members the same ${flag} as the source's`;
+  const text = `could not read it at the client ports of both clusters: give the standby's members the same ${flag} as the primary's`;
   return unknown(check, text);
 }

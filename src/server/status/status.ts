@@ -55,6 +55,7 @@ export const CONDITION_NAMES = [
   'forwarding',
   'filter',
   'revisions',
+  'clients',
   'version',
   'promotion',
   'history',
@@ -178,6 +179,8 @@ export interface Status extends SourceSections {
   readonly failover?: FailoverStatus;
   /** The clients that a failover would leave in need of a restart. Absent until they have been surveyed. */
   readonly restarts?: readonly Restart[] | undefined;
+  /** The data is Kubernetes', and `restarts` says why its TLS settings would not work at the standby. */
+  readonly api_servers_rejected?: true;
   readonly revision_skip?: SkipStatus | undefined;
   /** Where --lease-grace does not fit the known leases. */
   readonly grace_warnings?: readonly string[] | undefined;
@@ -284,6 +287,7 @@ export interface Status extends SourceSections {
   readonly keys?:
     | {
         readonly kubernetes: boolean;
+        readonly no_prefix?: true;
         readonly unmatched?: string | undefined;
         /** The prefixes that have matched no key so far. */
         readonly empty_prefixes?: readonly string[] | undefined;

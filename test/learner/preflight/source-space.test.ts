@@ -16,7 +16,7 @@ test('estimates from the current write rate whether the source has room to send 
   const quotaBytes = 200 * MIB;
   expect(verdictFor({ quotaBytes })).toEqual({
     verdict: 'ok',
-    text: 'the database uses 84.0 MiB of 200.0 MiB; the source is currently idle',
+    text: 'the database uses 84.0 MiB of 200.0 MiB; the primary is currently idle',
   });
   const busy = verdictFor({ quotaBytes }, 1_000);
   expect(busy.verdict).toBe('SOURCE_SPACE');

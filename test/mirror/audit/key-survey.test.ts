@@ -44,6 +44,10 @@ test.each<[GivenFlags, string[], string | undefined]>([
   expect(surveyOf(flags, keys).result?.unmatched).toEqual(text && expect.stringContaining(text));
 });
 
+test('the absence of a prefix is reported', () => {
+  expect(surveyOf({}, ['/a']).result?.no_prefix).toBe(true);
+});
+
 test('a prefix that has matched once may become empty', () => {
   const survey = surveyOf({ prefix: '/locks/' }, ['/locks/1']);
   survey.update(new MemoryState());

@@ -167,7 +167,7 @@ describe('preflight', () => {
     expect(first.code).toBe(0);
     expect([await revisionOf(pair.source), await revisionOf(pair.destination)]).toEqual(before);
     const bytes = first.findings.find(({ check }) => check === 'limit of bytes');
-    expect(bytes?.text).toContain('destination accepts 1.5 MiB, the source accepts 1.5 MiB');
+    expect(bytes?.text).toContain('standby accepts 1.5 MiB, the primary accepts 1.5 MiB');
 
     pair.syncer.start();
     await pair.syncer.caughtUp();
@@ -178,7 +178,7 @@ describe('preflight', () => {
       'source reaches us': 'unknown',
     });
     const contents = second.findings.find(({ check }) => check === 'destination contents');
-    expect(contents?.text).toMatch(/checkpoint of this source at index \d/);
+    expect(contents?.text).toMatch(/checkpoint of this primary at index \d/);
 
     expect(await pair.syncer.kill('SIGTERM')).toBe(0);
     await runCommand(pair, 'leave');

@@ -11,7 +11,7 @@ const HOUR = { seconds: 3_600, rate: 1_000 };
 test("a replica's status gives the cost of a long skip only", () => {
   const size = { database_bytes: 1e9, quota_bytes: 2e9 };
   const describe = (outage = HOUR, options = {}) =>
-    describeSkip(forecastReplicaSkip(outage, failoverWith(options), size), true, options);
+    describeSkip(forecastReplicaSkip(outage, failoverWith(options), size), 'replica', options);
   expect(describe()).toMatch(/skip 7,202,000 revisions by .* snapshot, which takes about 36/);
   expect(describe(HOUR, { keep_watches: true })).toContain('would need a restart');
   expect(describe(HOUR, { skip_compaction: true })).toContain('can cancel idle watches');
@@ -24,7 +24,7 @@ test('open watches cost a snapshot after any outage, unless they are kept', () =
   const describe = (options = {}) =>
     describeSkip(
       forecastReplicaSkip({ seconds: 5, rate: 1 }, failoverWith(options), replica),
-      true,
+      'replica',
       options,
     );
   expect(describe()).toMatch(/cancel the open watches by .* snapshot, which takes about \d\d/);
@@ -46,7 +46,8 @@ test.each([
 test("the limit that a mirror's status suggests is sufficient", () => {
   const forecast = (options = {}) =>
     forecastMirrorSkip(HOUR, failoverWith(options), { revisionGap: 0, keys: 0 });
-  const text = describeSkip(forecast(), false);
+  const text = describeSkip(forecast(), 'raft');
   expect(text).toMatch(/not skip all 3,601,000 .*`etcd-syncer lift`.* --bump-limit=3602,/);
   expect(forecast({ bump_limit: 3_602 }).sufficient).toBe(true);
+  expect(describeSkip(forecast(), 'watch', { skip_compaction: true })).not.toContain('replica');
 });

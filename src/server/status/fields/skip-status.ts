@@ -1,3 +1,4 @@
+import type { Configuration } from '../../../base/model/configuration.ts';
 import { formatCount, formatSeconds } from '../../../base/util/units.ts';
 import type { PromotionOptions } from '../../promotion/options.ts';
 import type { SkipEffect } from '../../promotion/skip-plan.ts';
@@ -34,7 +35,7 @@ export function effectOfSkip(
 /** Returns undefined for a skip that is quick and affects no client. */
 export function describeSkip(
   skip: SkipStatus,
-  isReplica: boolean,
+  configuration: Configuration,
   options: PromotionOptions = {},
 ): string | undefined {
   const { outage_seconds, revisions, method, seconds } = skip;
@@ -45,9 +46,10 @@ export function describeSkip(
   const after = `After an outage of ${formatSeconds(outage_seconds)}, it would`;
   const count = `${formatCount(revisions)} revisions`;
   if (effect === 'falls-short') {
-    const remedy = isReplica
-      ? options.keep_watches && 'remove --keep-watches'
-      : remedyForMirror(skip, options);
+    const remedy =
+      configuration === 'replica'
+        ? options.keep_watches && 'remove --keep-watches'
+        : remedyForMirror(skip, configuration, options);
     return `${after} not skip all ${count} that the primary may issue meanwhile, so clients that have seen those would need a restart.${remedy ? ` To avoid that, ${remedy}.` : ''}`;
   }
   const how = method === 'snapshot' ? ' by sending the standby a snapshot' : '';
@@ -58,8 +60,13 @@ export function describeSkip(
   return `${after} skip ${count}${how}${time}.${watches}`;
 }
 
-function remedyForMirror({ seconds = 0 }: SkipStatus, options: PromotionOptions): string {
-  const inAdvance = options.skip_compaction ? 'use --mode=replica' : 'run `etcd-syncer lift`';
+function remedyForMirror(
+  { seconds = 0 }: SkipStatus,
+  configuration: Configuration,
+  options: PromotionOptions,
+): string {
   // A primary that is not fenced issues further revisions during the skip.
-  return `${inAdvance} in advance, or fence the primary and promote with --bump-limit=${2 * seconds}, which delays clients by about ${formatSeconds(seconds)} (a dry run measures it)`;
+  const fence = `fence the primary and promote with --bump-limit=${2 * seconds}, which delays clients by about ${formatSeconds(seconds)} (a dry run measures it)`;
+  if (!options.skip_compaction) return `run \`etcd-syncer lift\` in advance, or ${fence}`;
+  return configuration === 'raft' ? `use --mode=replica in advance, or ${fence}` : fence;
 }

@@ -6,7 +6,7 @@ import {
 } from '../../promotion/options.ts';
 import { capitalize } from '../fields/assessment.ts';
 import { describeSkip } from '../fields/skip-status.ts';
-import { hasLostSource } from '../figures.ts';
+import { configurationIn, hasLostSource } from '../figures.ts';
 import type { Situation } from '../situation.ts';
 import type { ConditionName, Status } from '../status.ts';
 import type { Overview } from './types.ts';
@@ -89,7 +89,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
       : 'Only writes that have not reached etcd-syncer would be lost.',
     ...[...new Set(risks)].map(risk => `${capitalize(risk)}.`),
     status.revision_skip &&
-      describeSkip(status.revision_skip, status.mode === 'replica', status.promotion_options),
+      describeSkip(status.revision_skip, configurationIn(status), status.promotion_options),
     options && `It would use ${options}.`,
     lacksSource(status) && FAIL_OVER,
   ];

@@ -78,6 +78,7 @@ const REPLICATING: Checks = {
   forwarding: checkForwarding,
   filter: checkFilter,
   revisions: checkRevisions,
+  clients: checkClients,
   version: checkVersion,
   promotion: checkPromotionNeeds,
   history: checkHistory,
@@ -240,6 +241,7 @@ function checkFilter(status: Status): ReturnType<Check> {
   if (replica !== undefined) return [];
   if (keys === undefined) return [unknown("the primary's keys have not been examined")];
   if (keys.unmatched !== undefined) return [coded(status, 'PREFIX_UNMATCHED', keys.unmatched)];
+  if (keys.no_prefix) return [met('no --prefix limits the replicated keys')];
   const empty = keys.empty_prefixes?.map(prefix => `--prefix=${prefix}`).join(' or ');
   if (empty) return [met(`no key has matched ${empty} so far; the other prefixes match keys`)];
   return [met('the prefixes match keys at the primary')];
@@ -254,9 +256,17 @@ function checkRevisions(status: Status): ReturnType<Check> {
     return [met("a promotion would raise the standby's revision above the primary's")];
   const revisions = `${formatCount(destination.revision)}, and the primary's is ${formatCount(positions.source_revision)}`;
   const text = `a failover would give Kubernetes unsafe revisions: the standby's is ${revisions}`;
-  const action =
-    'Run the commands that `etcd-syncer lift` prints, or use --mode=replica, in which revisions stay equal.';
+  const alternative = hasLearner(status)
+    ? ', or use --mode=replica, in which revisions stay equal'
+    : '';
+  const action = `Run the commands that \`etcd-syncer lift\` prints${alternative}.`;
   return [{ ...unmet(text, action), code: 'DEST_REVISION_LOW' }];
+}
+
+/** Other applications may have separate clients at each site, so only `restarts` lists them. */
+function checkClients(status: Status): ReturnType<Check> {
+  const text = "the TLS settings of the primary's API servers would not work at the standby";
+  return [status.api_servers_rejected && coded(status, 'TLS_CLIENTS_REJECTED', text)];
 }
 
 function checkVersion(status: Status): ReturnType<Check> {
