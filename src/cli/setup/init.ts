@@ -15,8 +15,8 @@ import { gatewaySteps } from '../../init/gateway-steps.ts';
 import type { Outcome } from '../../init/init.ts';
 import type { Cluster } from '../../init/facts.ts';
 import type { InitFlags } from '../../init/request.ts';
+import { isShownByInit } from '../../init/shown-findings.ts';
 import { LOCAL_CONFIG } from '../../pair/find/candidates.ts';
-import { DISK_SPACE_CHECK, HISTORY_CHECK } from '../../preflight/sizing.ts';
 import { modeOf } from '../modes.ts';
 import { addOptions } from '../options/command-options.ts';
 import { completeConfig } from '../options/load-config.ts';
@@ -33,8 +33,6 @@ import { printFinding, runChecks } from './preflight.ts';
 
 const EXIT_NOT_READY = 3;
 const START_SERVICE = 'systemctl daemon-reload && systemctl enable --now etcd-syncer';
-/** Printed even if they pass, because the operator plans the disk by them. */
-const SIZING_CHECKS = [DISK_SPACE_CHECK, HISTORY_CHECK];
 
 const EXAMPLES = `
 Examples:
@@ -45,7 +43,7 @@ Examples:
 
 Run it on etcd-syncer's host. It changes neither cluster, and only --renew replaces files. It chooses
 --source, --mode and the options of a promotion, unless they are given. Any option of \`run\` is
-copied to the file, and so are the ETCDCTL_* variables, for the source.
+copied to the file, and so are the ETCDCTL_* variables, for the primary.
 
 Exit code 0: ready to run; 2: a flag is missing or wrong; 3: not ready, as the output explains.`;
 
@@ -55,10 +53,10 @@ export function initCommand(parent: Command): void {
     .option('--out <file>', `the file to write (default: ${LOCAL_CONFIG})`, parsePath)
     .option(
       '--source-pki <dir>',
-      "folder with the source's CA, like /etc/kubernetes/pki/etcd",
+      "folder with the primary's CA, like /etc/kubernetes/pki/etcd",
       parsePath,
     )
-    .option('--dest-pki <dir>', 'the same for the destination', parsePath)
+    .option('--dest-pki <dir>', 'the same for the standby', parsePath)
     .option('--issue-certificates', "sign etcd-syncer's certificates with each CA's key")
     .option('--renew', "only renew the certificates that init made, with each CA's key")
     .addHelpText('after', EXAMPLES)
@@ -135,15 +133,17 @@ async function checkAndReport(
   const loaded = loadSettings({ config: out, logLevel: 'error' }, process.env);
   const config = await completeConfig(loaded.config);
   const onFinding = (finding: Finding): void => {
-    const isProblem = finding.state === 'error' || finding.state === 'warning';
-    if (isProblem || SIZING_CHECKS.includes(finding.check)) printFinding(finding);
+    if (isShownByInit(finding)) printFinding(finding);
   };
   for (const finding of configWarnings(loaded, process.env)) onFinding(finding);
   const findings = await runChecks(config, onFinding, facts.source.writeRate);
   const isReady = findings.every(({ state }) => state !== 'error');
+  const hasWarnings = findings.some(({ state }) => state === 'warning');
 
   await print([
-    isReady ? 'Preflight passed.' : 'Preflight failed.',
+    isReady
+      ? `Preflight passed${hasWarnings ? ', but see the warnings above' : ''}.`
+      : 'Preflight failed.',
     '',
     'Firewalls must allow TCP:',
     ...firewallRules(config, facts).map(rule => `  ${rule}`),
@@ -173,7 +173,7 @@ function nextStep(
     ];
   if (mode === 'replica' && contents?.wasWritten === true)
     return [
-      "Next: stop the destination's clients, and replace its data. This saves it, and asks first:",
+      "Next: stop the standby's clients, and replace its data. This saves it, and asks first:",
       command(`adopt --overwrite=${clusterId.toString(16)} --force`),
       'Then start etcd-syncer:',
       start,

@@ -190,19 +190,19 @@ export async function checkRequestLimits(
 ): Promise<readonly Finding[]> {
   const ops = opsFinding(config, await maxTxnOps(destination));
   const bytes = await maxRequestBytes(destination);
-  if (bytes === undefined) return [ops, unmeasured('destination')];
+  if (bytes === undefined) return [ops, unmeasured('standby')];
   const sourceLimit = source && (await maxRequestBytes(source));
   const finding = bytesFinding(config, bytes, sourceLimit);
   if (source === undefined || finding.state !== 'ok') return [ops, finding];
-  if (sourceLimit === undefined) return [ops, unmeasured('source')];
+  if (sourceLimit === undefined) return [ops, unmeasured('primary')];
   const viaProxy = `${finding.text} through its proxy, but its members may accept more`;
   return [ops, (await isGrpcProxy(source)) ? unknown(BYTES_CHECK, viaProxy) : finding];
 }
 
 const BYTES_CHECK = 'limit of bytes';
 
-function unmeasured(side: 'source' | 'destination'): Finding {
-  const text = `could not measure the ${side}'s limit: a large test request timed out, as it does on a slow link`;
+function unmeasured(role: 'primary' | 'standby'): Finding {
+  const text = `could not measure the ${role}'s limit: a large test request timed out, as it does on a slow link`;
   return unknown(BYTES_CHECK, text);
 }
 

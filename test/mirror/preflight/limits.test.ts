@@ -30,7 +30,7 @@ test('reports a limit that a slow link cannot measure as unknown', async () => {
     return (await checkRequestLimits(config, source, destination))[1];
   };
   const unknown = (text: string) => ({ state: 'unknown', text: expect.stringContaining(text) });
-  expect(await check(large, usual)).toMatchObject(unknown("the source's limit"));
-  expect(await check(usual, large)).toMatchObject(unknown("the destination's limit"));
+  expect(await check(large, usual)).toMatchObject(unknown("the primary's limit"));
+  expect(await check(usual, large)).toMatchObject(unknown("the standby's limit"));
   expect(await check(large, usual, 2 * MIB)).toMatchObject({ code: 'DEST_LIMITS' });
 });
