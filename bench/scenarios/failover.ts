@@ -18,7 +18,7 @@ const SILENT_SECONDS = 15;
 const MIN_SKIPPED_REVISIONS = 1_000;
 /** A short burst's rate is averaged over a poll, so no more than this is required. */
 const BUSY_SKIPPED_REVISIONS = 100_000;
-const SWITCH_NOW = 'Switch clients to the destination now';
+const SWITCH_NOW = 'Switch clients to';
 
 interface Failover {
   readonly name: string;
@@ -117,7 +117,13 @@ async function timePromotion(
   build: Build,
 ): Promise<Figures> {
   const { dataDir } = replica.syncer;
-  const args = ['promote', '--accept-loss', '--leases-in-background', `--data-dir=${dataDir}`];
+  const args = [
+    'promote',
+    '--accept-loss',
+    '--json',
+    '--leases-in-background',
+    `--data-dir=${dataDir}`,
+  ];
   const meter = new Meter({ replica: replica.pid, destination: pidsOf(replica) });
   const startedMs = nowMs();
   await using command = new Program([...args, ...flags], {}, build);

@@ -14,7 +14,7 @@ import type { Figures, Scenario, ScenarioOptions } from '../types.ts';
 import { until } from '../until.ts';
 
 const SILENT_SECONDS = 15;
-const SWITCH_NOW = 'Switch clients to the destination now';
+const SWITCH_NOW = 'Switch clients to';
 
 export const lostSite: Scenario = {
   name: 'lost-site',

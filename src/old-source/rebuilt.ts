@@ -20,8 +20,8 @@ export async function checkOldHistory(verify: () => Promise<void>): Promise<Hist
     if (!(error instanceof SyncerError)) throw error;
     const isRebuilt = error.code === 'SOURCE_HISTORY_DIVERGED';
     const warning = isRebuilt
-      ? `the old source has another history than the one that was replicated (${error.message}). Make sure that no other application uses it`
-      : `could not check whether the old source was restored or rebuilt: ${error.message}`;
+      ? `the old primary has another history than the one that was replicated (${error.message}). Make sure that no other application uses it`
+      : `could not check whether the old primary was restored or rebuilt: ${error.message}`;
     return { isRebuilt, warnings: [warning] };
   }
 }

@@ -16,10 +16,10 @@ const PLAN: MirrorFailbackPlan = {
 };
 
 test("the plan distinguishes an old source without clients' writes from an unwatched one", () => {
-  expect(mirrorPlanText(PLAN)).toMatch(/old source: +unknown, because no etcd-syncer is watching/);
-  expect(mirrorPlanText(PLAN, { state: 'writable' })).toMatch(/old source: +none seen/);
+  expect(mirrorPlanText(PLAN)).toMatch(/old primary: +unknown, because no etcd-syncer is watching/);
+  expect(mirrorPlanText(PLAN, { state: 'writable' })).toMatch(/old primary: +none seen/);
   expect(mirrorPlanText(PLAN, { state: 'writable', save_error: 'it was restored' })).toMatch(
-    /old source: +unknown.*\n.*cluster: none seen/,
+    /old primary: +unknown.*\n.*cluster: none seen/,
   );
 });
 

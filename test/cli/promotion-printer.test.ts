@@ -1,9 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import type { Logger } from '../../src/base/logger.ts';
 import { PromotionPrinter } from '../../src/cli/promote/promotion-printer.ts';
-import { completionText } from '../../src/cli/promote/report.ts';
+import { completionText, promotionText } from '../../src/cli/promote/report.ts';
+import { ReportPrinter } from '../../src/cli/promote/report-printer.ts';
 import { currentTasks, ServiceTasks } from '../../src/cli/terminal/progress.ts';
-import type { PromotionStatus } from '../../src/server/promotion/types.ts';
+import { type PromotionStatus, UNSENT_WRITES } from '../../src/server/promotion/types.ts';
 import { useFakeClock } from '../kit/clock.ts';
 
 const STEPS: readonly Partial<PromotionStatus>[] = [
@@ -31,9 +32,9 @@ function render(
   };
   const lines: string[] = [];
   const info = ({ step }: { step: string }): number => lines.push(step);
-  using steps = new PromotionPrinter(screen, { info } as unknown as Logger);
+  using steps = new PromotionPrinter(screen, { logger: { info } as unknown as Logger });
   for (const [i, status] of STEPS.entries())
-    steps.show({ warnings, ...status } as PromotionStatus, i * 1_000);
+    steps.show({ warnings, destination: 'b', ...status } as PromotionStatus, i * 1_000);
   return { text: screen.text.replaceAll('\u001b[K', ''), lines };
 }
 
@@ -41,20 +42,18 @@ test('a terminal shows each finished step and when clients can switch', () => {
   const { text, lines } = render(true);
   // Only the text after the last carriage return of a line stays visible.
   expect(text.split('\n').map(line => line.split('\r').at(-1))).toEqual([
-    '✓ asking the source, 1.0 s',
+    '✓ querying the primary, 1.0 s',
     '✓ raising the revision, 1.0 s',
-    'Promotion complete. Switch clients to the destination now.',
-    '✓ settling leases, 1.0 s',
+    'Promotion complete. Switch clients to the new primary now: b',
     '',
   ]);
   expect(text).toContain('raising the revision: 5,000 of 10,000, 2 s left');
-  expect(text).toContain('settling leases: 10 of 1,200');
   expect(lines).toEqual([]);
 });
 
-test('steps are logged when the output is not a terminal', () => {
+test('a log with fields gets the released step names', () => {
   const { text, lines } = render(false);
-  expect(text).toBe('Promotion complete. Switch clients to the destination now.\n');
+  expect(text).toBe('Promotion complete. Switch clients to the new primary now: b\n');
   expect(lines).toEqual(STEPS.map(({ step }) => step));
 });
 
@@ -63,7 +62,7 @@ test('warnings are printed before clients are told to switch', () => {
   expect(text.split('\n')).toEqual([
     'Before you switch clients:',
     expect.stringContaining('the revision is low'),
-    'Promotion complete. Switch clients to the destination now.',
+    'Promotion complete. Switch clients to the new primary now: b',
     '',
   ]);
 });
@@ -74,7 +73,7 @@ test.each([{ destination: 'a,b,c' }, { destination: 'peers', client_urls: ['a', 
     const not_serving = [{ name: 'm2', client_urls: ['b'] }];
     const status: Partial<PromotionStatus> = { ...urls, warnings: [], not_serving };
     expect(completionText(status as PromotionStatus)).toBe(
-      'Promoted, but member m2 does not serve. Switch clients to the destination now, using only a,c.',
+      'Promoted, but member m2 does not serve. Switch clients to the new primary now, using only a,c.',
     );
   },
 );
@@ -82,7 +81,9 @@ test.each([{ destination: 'a,b,c' }, { destination: 'peers', client_urls: ['a', 
 test('a blocker after the end of replication is printed once', () => {
   const written: string[] = [];
   const screen = { write: (text: string) => void written.push(text) };
-  using printer = new PromotionPrinter(screen, { info: () => undefined } as unknown as Logger);
+  using printer = new PromotionPrinter(screen, {
+    logger: { info: () => undefined } as unknown as Logger,
+  });
   for (const hindrances of [[], [{ text: 'no leader' }], [{ text: 'no leader' }]]) {
     const status: Partial<PromotionStatus> = { step: 'ending replication', hindrances };
     printer.show(status as PromotionStatus);
@@ -93,7 +94,7 @@ test('a blocker after the end of replication is printed once', () => {
 test("a failover that ends a rehearsal says so, and shows the service's figures", () => {
   const written: string[] = [];
   const screen = { isTTY: true, write: (text: string) => void written.push(text) };
-  using printer = new PromotionPrinter(screen, {} as Logger);
+  using printer = new PromotionPrinter(screen, { logger: {} as Logger });
   using service = new ServiceTasks();
   const task = { step: 'sending', detail: '4 s left', seconds: 4, seconds_left: 4 };
   service.update({ tasks: [{ ...task, done: 1, total: 2 }] });
@@ -105,11 +106,94 @@ test("a failover that ends a rehearsal says so, and shows the service's figures"
 
 test('a step is no longer reported as running once clients can switch', async () => {
   useFakeClock();
-  using steps = new PromotionPrinter({ isTTY: true, write: () => true }, {} as Logger);
+  using steps = new PromotionPrinter({ isTTY: true, write: () => true }, { logger: {} as Logger });
   const status = { step: 'ending replication', warnings: [], hindrances: [] };
   steps.show(status as unknown as PromotionStatus);
   await vi.advanceTimersByTimeAsync(6_000);
   expect(currentTasks()).toHaveLength(1);
   steps.show({ ...status, complete: false } as unknown as PromotionStatus);
   expect(currentTasks()).toEqual([]);
+});
+
+const BEGUN: PromotionStatus = {
+  step: 'asking the source',
+  dry_run: false,
+  cluster_id: 'a',
+  destination: 'b',
+  ready: true,
+  hindrances: [],
+  warnings: [{ text: UNSENT_WRITES }, { text: 'the revision is low' }],
+  source_answers: false,
+  received: 5,
+  committed: 5,
+  confirmed: 5,
+  unapplied: 0,
+  revision: 9,
+  highest_revision: 9,
+  destination_revision: 70,
+};
+const PROMOTED = { step: 'done', promoted_at: 'noon', complete: false } as const;
+
+/** Returns both streams of a command without --json, whose polls are 11 s apart. */
+function transcript(polls: readonly Partial<PromotionStatus>[], isTTY = false): string {
+  const written: string[] = [];
+  const screen = { isTTY, write: (text: string) => written.push(text) };
+  const report = new ReportPrinter(screen);
+  using printer = new PromotionPrinter(screen, { report });
+  for (const [i, poll] of polls.entries()) printer.show({ ...BEGUN, ...poll }, i * 11_000);
+  const last = { ...BEGUN, ...polls.at(-1) };
+  report.printFinal(last, promotionText(last, 'unix:admin.sock'));
+  return written.join('');
+}
+
+test('a pipe gets plain steps with their progress, the loss, and what to do next', () => {
+  const raising = { step: 'raising the revision', progress: { done: 1, total: 2 } } as const;
+  const leases = [
+    { step: 'giving leases their own lifetimes' },
+    { step: 'ending our keepalives' },
+  ] as const;
+  expect(transcript([{}, raising, raising, ...leases, PROMOTED])).toBe(`querying the primary
+raising the revision
+raising the revision: 1 of 2
+restoring lease TTLs
+Promoted at noon.
+Possible loss: any writes that the primary acknowledged but never sent are lost.
+  instance     unix:admin.sock
+  old primary  cluster a, not reporting its position
+  new primary  b
+  data         as of source revision 9
+  revisions    old primary up to 9, new primary at 70
+  warning: the revision is low
+
+Keep clients away from the old primary. To get a standby again, see docs/4-recover/failback.md.
+Promotion complete. Switch clients to the new primary now: b
+`);
+});
+
+test.each([true, false])(
+  'a wait for leases neither delays nor repeats the report (terminal: %s)',
+  isTTY => {
+    const settling = { ...PROMOTED, ...STEPS[2], complete: false };
+    const text = transcript([{}, ...Array(4).fill(settling), PROMOTED], isTTY);
+    expect(text).toMatch(
+      /is low.*Switch clients.*their leases: 10 of 1,200.*Switch clients.*: b\n$/s,
+    );
+    expect(text.match(/Promoted at|are lost|is low/g)).toEqual([
+      'Promoted at',
+      'are lost',
+      'is low',
+    ]);
+  },
+);
+
+test.each<[string, Partial<PromotionStatus>, string]>([
+  ['a repeated promotion', { ...PROMOTED, promoted_before: true }, 'Switch clients'],
+  ['an unfinished promotion', { promoted_at: 'noon' }, 'run the same command again'],
+  ['a rehearsal', { ...PROMOTED, rehearsal: true }, 'promote --undo'],
+  ['a dry run', { step: 'done', dry_run: true }, 'without --dry-run'],
+  ['a refusal', { step: 'refused', ready: false }, 'repeat the command'],
+])('%s ends with what to do next', (_, status, advice) => {
+  const text = transcript([status]);
+  expect(text.split('\n').at(-2)).toContain(advice);
+  expect(text.includes('Switch clients')).toBe(advice === 'Switch clients');
 });

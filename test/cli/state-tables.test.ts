@@ -47,7 +47,7 @@ test('no state refuses `leave` or `reset`, since its standby may be lost for goo
 test('a refusal says what each suggested command does', () => {
   expect(refusalIn(STATES['switching: claiming'], 'promote')).toMatchObject({
     code: 'SWITCHOVER_UNDER_WAY',
-    message: expect.stringContaining('`etcd-syncer switchover --force` finishes it if the source'),
+    message: expect.stringContaining('`etcd-syncer switchover --force` finishes it if the primary'),
   });
 });
 

@@ -76,7 +76,7 @@ test("when the source's disk is rolled back, replication stops and the source ke
     ...endpointFlags,
     '--accept-loss',
   ]);
-  expect(output).toContain('the destination has the earlier history');
+  expect(output).toContain('the standby has the earlier history');
   expect(output).not.toContain('no writes were lost');
 });
 

@@ -50,7 +50,7 @@ test('two instances reverse twice without a restart, and a new host learns the d
   await first.until(({ old_source }) => Boolean(old_source?.promoted_last_client_write_at));
   expect(await command(first, ['lift', ...options], 3)).toBe('');
   const output = await command(second, ['failback', '--yes', ...options]);
-  expect(output).toMatch(/write at the old source: +none seen/);
+  expect(output).toMatch(/write at the old primary: +none seen/);
   expect(output).toMatch(/write at the promoted cluster: 20/);
   expect(output).toContain('Failback complete');
   await expectFlow(b, a, 'reversed');

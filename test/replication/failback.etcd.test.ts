@@ -103,7 +103,7 @@ test('reverses a raft mirror with TLS and auth after a failover, and again after
 
   // Nothing changes without confirmation.
   const unconfirmed = await command(syncer, ['failback', ...forward], 2);
-  expect(unconfirmed.stdout).toContain('deleted at the old source: bob');
+  expect(unconfirmed.stdout).toContain('deleted at the old primary: bob');
   const { outcome, plan } = await failBack(syncer, [...forward, '--dry-run']);
   expect(outcome).toBe('ready');
   expect(await a.etcdctl(['member', 'list'])).toContain(`${plan.stale_learners[0]},`);

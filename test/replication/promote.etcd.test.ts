@@ -336,7 +336,7 @@ describe.concurrent('promote', () => {
       const offline = await setup.promote(['--dry-run']);
       expect(offline.status).toMatchObject({ ready: true, source_answers: true });
       expect(offline.status.warnings.map(({ text }) => text).join()).toContain(
-        'will first connect to the source',
+        'will first connect to the primary',
       );
       clearInterval(keepaliveTimer);
       keepalives.cancel();

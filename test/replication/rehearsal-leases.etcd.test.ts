@@ -45,7 +45,7 @@ async function expectLeasesToFollow(flag: string): Promise<void> {
   syncer.start();
   await syncer.caughtUp();
   const plan = await command(REHEARSE);
-  expect(plan).toMatch(/readers \(0 watch.*3 leases from the source.*the undo/s);
+  expect(plan).toMatch(/readers \(0 watch.*3 leases from the primary.*the undo/s);
   await revokeAsPrinted(plan, 'svc/2');
   await syncer.until(({ rehearsal }) => rehearsal?.leases !== undefined);
 

@@ -147,7 +147,7 @@ longTest.each(['running', 'restarted', 'stopped'])(
     await untilReceived(syncer, source);
     await source.members[0]?.stop('SIGKILL');
 
-    expect(await command(UNDO, 3)).toContain('the source cannot take over again');
+    expect(await command(UNDO, 3)).toContain('the primary cannot take over again');
     if (service !== 'running') await syncer.kill('SIGTERM');
     if (service === 'stopped')
       expect(await command(['promote', '--accept-loss', '--standby-only'], 3)).toContain(
@@ -214,7 +214,7 @@ test.each([['--source=raft'], ...NIGHTLY_FLAGS].map(flags => [flags]))(
       'the write',
     );
     const refusal = await command(UNDO, 2);
-    expect(refusal).toMatch(/write at the old source: +20/);
+    expect(refusal).toMatch(/write at the old primary: +20/);
     const confirmation = /--cluster-id=\w+/.exec(refusal)?.[0] ?? '';
     expect(await command([...UNDO, confirmation])).toMatch(/Saved 1 change.*has caught up/s);
     expect(await settledDifferences(source, standby)).toEqual([]);

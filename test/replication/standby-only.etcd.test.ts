@@ -64,8 +64,8 @@ test('an idle instance prevents the promotion; a frozen one does not, and later 
   expect(await destination.etcdctl(['get', '__', '--prefix'])).not.toContain('promoted');
 
   // Of two concurrent commands, the one that has the lock stalls, and the other takes over.
-  await using first = start(destination);
-  await using second = start(destination);
+  await using first = start(destination, '--json');
+  await using second = start(destination, '--json');
   const hasLock = ({ stderr }: Program): boolean => /raising the revision|"done"/.test(stderr);
   await until(() => [first, second].some(hasLock), 'a command with the lock');
   const [stalled, other] = hasLock(first) ? [first, second] : [second, first];

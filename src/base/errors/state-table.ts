@@ -48,7 +48,7 @@ export const IN_REHEARSAL = {
   ),
   [STANDBY_ONLY]: refuse(
     'PROMOTE_INCONSISTENT',
-    "the standby holds a rehearsal's writes, and lacks the source's since it began. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
+    "the standby holds a rehearsal's writes, and lacks the primary's since it began. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
     [STANDBY_AS_IT_IS],
   ),
   [STANDBY_AS_IT_IS]:

@@ -19,7 +19,12 @@ import {
   openTarget,
   verifyTarget,
 } from '../service/target.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import {
+  interruptSignal,
+  preferPlainLog,
+  printResult,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { FAILBACK_CONTINUES, followFailback } from './follow.ts';
 import { type FailbackFlags, failBackMirror } from './mirror.ts';
@@ -40,7 +45,7 @@ Examples:
 
 Give it the service's usual options. The service reverses its direction by itself, with no edit and no restart. If it
 has stopped since the promotion, start it with --after-promote. If a failback is in progress, this command follows
-it, and it can be repeated at any point. In mirror mode, the command itself saves the old source, in --data-dir.
+it, and it can be repeated at any point. In mirror mode, the command itself saves the old primary, in --data-dir.
 
 Exit code 0: done, ready in a dry run, or rolled back by --abort; 3: not ready, refused or rolled back, with
 the reason in the output.`;
@@ -54,7 +59,7 @@ interface Result {
 
 export function failbackCommand(parent: Command): void {
   addOptions(parent.command('failback'), 'run')
-    .description('after a promotion, save the old source and make it the standby')
+    .description('after a promotion, save the old primary and make it the standby')
     .option('--dry-run', 'check both clusters and print the plan, without changing anything')
     .option('--yes', 'do not ask for confirmation')
     .option(
@@ -71,6 +76,7 @@ export function failbackCommand(parent: Command): void {
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Record<string, unknown> & FailbackFlags) => {
+      preferPlainLog(flags);
       const isDone = (await isMirror(flags))
         ? await failBackMirror(settingsOf(flags), flags, () => readService(flags))
         : await failBackReplica(flags);

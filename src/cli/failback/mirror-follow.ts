@@ -36,7 +36,7 @@ export async function followReversal(
   let backlogEnd: number | undefined;
   for (; ; await pause(POLL_MS, signal)) {
     const progress = await readProgress(pair).catch((error: unknown) => {
-      steps.show(`waiting for the old source: ${errorText(error)}`);
+      steps.show(`waiting for the old primary: ${errorText(error)}`);
       return 'seeding';
     });
     if (progress === 'aborted')
@@ -79,6 +79,6 @@ function describeStep(status: Status): string {
     return `waiting, see \`etcd-syncer status\`${verdict.code ? ` (${verdict.code})` : ''}`;
   if (status.phase === 'replicating') return 'applying the changes made during the copy';
   return isCopying(status)
-    ? "copying the promoted cluster's data to the old source"
+    ? "copying the promoted cluster's data to the old primary"
     : 'reversing the direction';
 }

@@ -86,13 +86,13 @@ async function carryOut(
   const prepared = await prepare(pair, plan, loaded, signal);
   // If this command is interrupted, the next one does not know the folder.
   if (prepared.saved)
-    process.stderr.write(`The old source's data is in ${printable(prepared.saved.folder)}\n`);
+    process.stderr.write(`The old primary's data is in ${printable(prepared.saved.folder)}\n`);
   const obstacle = await followReversal(pair, readService, signal).catch((error: unknown) => {
     throw signal.aborted ? new SyncerError('INTERRUPTED', FAILBACK_CONTINUES) : error;
   });
   if (obstacle === undefined) return { ...prepared, reversed: true, next_steps: LAST_STEPS };
   process.stderr.write(
-    `The old source is not being overwritten yet, because ${printable(obstacle)}.\n`,
+    `The old primary is not being overwritten yet, because ${printable(obstacle)}.\n`,
   );
   // Only a release from before the verdict's conditions has to be restarted with other options.
   const isOlder = service !== undefined && service.conditions === undefined;

@@ -33,12 +33,12 @@ export function planText(plan: FailbackCheck, watched?: OldSourceStatus): string
     ...lateWriteLines(plan, watched),
     '',
     'A failback will:',
-    `  1. Fence the old source, with virtual members at ${old.virtual_peer_urls.join(', ')}.`,
+    `  1. Fence the old primary, with virtual members at ${old.virtual_peer_urls.join(', ')}.`,
     "  2. Save its snapshot, and its changes after the common revision, in etcd-syncer's data directory.",
     "  3. Overwrite it with the promoted cluster's data, and keep it as that cluster's standby.",
     '',
-    'Stop the clients that still use the old source: their revisions, leases and locks become invalid.',
-    'Unless etcd-syncer runs with --forward-writes=false, it will forward writes from the old source, whose CAs and peer ports then grant root at the promoted cluster.',
+    'Stop the clients that still use the old primary: their revisions, leases and locks become invalid.',
+    'Unless etcd-syncer runs with --forward-writes=false, it will forward writes from the old primary, whose CAs and peer ports then grant root at the promoted cluster.',
     ...verdictLines(plan),
   ]);
 }
@@ -64,7 +64,7 @@ export function endText(
     ...(saved.cancels_watches || saved.watches_continue
       ? []
       : [
-          'Warning: watches that were open at the old source are not cancelled, and may miss events without an error.',
+          'Warning: watches that were open at the old primary are not cancelled, and may miss events without an error.',
         ]),
     saved.watches_continue
       ? `Watches at cluster ${from} continue, but may keep a key that only it had. Restart the clients that wrote there: their leases and locks may be invalid. Also restart those that watch a leader key. A watch that requires a leader, as etcdctl's does, may have ended with "no leader".`
@@ -76,17 +76,17 @@ export function endText(
 
 export function mirrorPlanText(plan: MirrorFailbackPlan, watched?: OldSourceStatus): string {
   const steps = [
-    "Save the old source's snapshot, and its changes after the common revision, in the data directory.",
+    "Save the old primary's snapshot, and its changes after the common revision, in the data directory.",
     ...plan.stale_learners.map(id => `Remove etcd-syncer's learner ${id} from it.`),
     "Reverse etcd-syncer, which overwrites it with the promoted cluster's data and keeps it as that cluster's standby.",
   ];
   const intent = plan.already_prepared
-    ? ['An earlier failback has already saved and prepared the old source.']
+    ? ['An earlier failback has already saved and prepared the old primary.']
     : [
         'A failback will:',
         ...numbered(steps),
         '',
-        'Keep clients away from the old source: in mirror mode, it continues to accept writes.',
+        'Keep clients away from the old primary: in mirror mode, it continues to accept writes.',
       ];
   return textOf([
     ...clusterLines(plan),
@@ -129,7 +129,7 @@ export function lastWriteLines(watched: OldSourceStatus | undefined): readonly s
       ? 'unknown, because its changes could not all be read'
       : undefined;
   return [
-    `Last client write at the old source:       ${describe(watched?.last_client_write_at ?? hidden, watched?.undated_write_before)}`,
+    `Last client write at the old primary:      ${describe(watched?.last_client_write_at ?? hidden, watched?.undated_write_before)}`,
     `Last client write at the promoted cluster: ${describe(watched?.promoted_last_client_write_at, watched?.promoted_undated_write_before)}`,
   ];
 }
@@ -145,12 +145,12 @@ function lateWriteLines(
     ...lastWriteLines(watched),
     ...(undated > 0
       ? [
-          `The old source has ${formatCountOf(undated, 'revision')} of unknown time after the common one. If that number grows, a client still writes there or leases are expiring.`,
+          `The old primary has ${formatCountOf(undated, 'revision')} of unknown time after the common one. If that number grows, a client still writes there or leases are expiring.`,
         ]
       : []),
     ...(problem?.state === 'bad'
       ? [
-          'Warning: clients have written to the old source in the last five minutes. Move them first.',
+          'Warning: clients have written to the old primary in the last five minutes. Move them first.',
         ]
       : []),
   ];
@@ -163,15 +163,15 @@ function numbered(steps: readonly string[]): readonly string[] {
 function clusterLines(plan: FailbackCheck | MirrorFailbackPlan): readonly string[] {
   const { old_source: old, promoted, common_revision, revision } = plan;
   const unknown = plan.rebuilt
-    ? 'none is known, because the old source was restored or rebuilt. All its changes will be saved.'
+    ? 'none is known, because the old primary was restored or rebuilt. All its changes will be saved.'
     : 'unknown';
   return [
-    `Old source: cluster ${old.cluster_id} (${[...new Set(old.client_urls)].join(', ')}), at revision ${revision ?? 'unknown'}`,
-    `Promoted:   cluster ${promoted.cluster_id} (${[...new Set(promoted.client_urls)].join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
+    `Old primary: cluster ${old.cluster_id} (${[...new Set(old.client_urls)].join(', ')}), at revision ${revision ?? 'unknown'}`,
+    `Promoted:    cluster ${promoted.cluster_id} (${[...new Set(promoted.client_urls)].join(', ')}), at revision ${plan.promoted_revision ?? 'unknown'}`,
     `Last common revision: ${common_revision ?? unknown}`,
     ...(revision !== undefined && revision < (common_revision ?? 0)
       ? [
-          "Warning: the old source is below that revision, so it has lost data. If it was restored, pass the backup's revision as --common-revision to list its later writes.",
+          "Warning: the old primary is below that revision, so it has lost data. If it was restored, pass the backup's revision as --common-revision to list its later writes.",
         ]
       : []),
   ];
@@ -202,12 +202,12 @@ function warningsOf(saved: SavedData): readonly string[] {
   const { compacted_revision, revision, common_revision, leases, users, roles } = saved;
   return [
     compacted_revision !== undefined &&
-      `the old source had compacted revision ${compacted_revision}, so the changes up to it lack deletions and overwritten values.`,
+      `the old primary had compacted revision ${compacted_revision}, so the changes up to it lack deletions and overwritten values.`,
     revision < common_revision &&
-      'the old source was below the common revision, so it had lost data. Any writes since then are only in the snapshot.',
-    leases > 0 && `${formatCountOf(leases, 'lease')} existed only at the old source.`,
+      'the old primary was below the common revision, so it had lost data. Any writes since then are only in the snapshot.',
+    leases > 0 && `${formatCountOf(leases, 'lease')} existed only at the old primary.`,
     users + roles > 0 &&
-      `${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} differed between the clusters. The old source's versions are only in the snapshot.`,
+      `${formatCountOf(users, 'user')} and ${formatCountOf(roles, 'role')} differed between the clusters. The old primary's versions are only in the snapshot.`,
   ].filter(text => text !== false);
 }
 

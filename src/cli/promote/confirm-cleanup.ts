@@ -51,7 +51,7 @@ async function confirmReplica(flags: Flags): Promise<string | undefined> {
   const { confirmed } = (await running.call(call)) as { confirmed: boolean };
   if (!confirmed) return undefined;
   return hold?.suspends_forwarding
-    ? "The standby's clients can write to the source again."
+    ? "The standby's clients can write to the primary again."
     : 'The rehearsal no longer holds back a switchover or --forward-writes.';
 }
 

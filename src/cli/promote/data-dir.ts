@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type Context, contextOf } from '../../config/context.ts';
+import type { Config } from '../../config/options.ts';
 import { requireMirrorConfig } from '../../config/required.ts';
 import { startCommand } from '../../config/systemd.ts';
 import { MirrorMode } from '../../mirror/mirror-mode.ts';
@@ -13,25 +14,37 @@ import { Server } from '../../server/server.ts';
 import { completeConfig } from '../options/load-config.ts';
 import { describeActiveInstance } from '../service/target.ts';
 import { sourceOf } from '../sources.ts';
+import { hasPlainLog } from '../terminal/command-io.ts';
 import type { PromotionMethod } from './fence.ts';
-import { PromotionPrinter } from './promotion-printer.ts';
+import type { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
 
 const POLL_MS = 50;
 const UNFINISHED = 'interrupted before the promotion had finished: run the same command again';
 
 /** Promotes in this process, from the data directory of a stopped etcd-syncer in mirror mode. */
-export async function fromDataDir(given: Context, signal: AbortSignal): Promise<PromotionMethod> {
+export async function fromDataDir(
+  given: Context,
+  newPrinter: () => PromotionPrinter,
+  signal: AbortSignal,
+): Promise<PromotionMethod> {
   const context = { ...given, config: await completeConfig(given.config) };
   return {
     mayCompleteCopy: true,
     assess: request => promoteInProcess(context, request, signal),
     promote: async request => {
-      using printer = new PromotionPrinter(process.stderr, context.logger);
+      using printer = newPrinter();
       const status = await promoteInProcess(context, request, signal, printer);
       return statusToReport(status, {}, request.dryRun);
     },
   };
+}
+
+/** Replication's log would bury the steps. On a terminal, lines with fields would also garble them. */
+function serverLogLevel(config: Config): string {
+  if (config.logLevel !== 'info') return config.logLevel;
+  if (hasPlainLog(config)) return 'warn';
+  return process.stderr.isTTY === true ? 'error' : 'info';
 }
 
 async function promoteInProcess(
@@ -43,14 +56,12 @@ async function promoteInProcess(
   // No scheduled checks run here, so their requirements must not block the promotion.
   const config = { ...given, checkInterval: 0 };
   if (config.mode === 'replica' || existsSync(config.dataDir.standby)) {
-    const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start it with ${startCommand(config.config)}, even if the source is dead, and repeat this command. If it does not start, or its data is lost, add ${request.acceptLoss ? '' : '--accept-loss '}--standby-only`;
+    const text = `no etcd-syncer is running in ${config.dataDir}, and replica mode needs one to promote: start it with ${startCommand(config.config)}, even if the primary is dead, and repeat this command. If it does not start, or its data is lost, add ${request.acceptLoss ? '' : '--accept-loss '}--standby-only`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   await requireMirrorConfig(config, process.env);
-  // On a terminal, replication log lines would garble the list of steps.
-  if (process.stderr.isTTY === true && config.logLevel === 'info') logger.level = 'error';
   signal.throwIfAborted();
-  const context = contextOf(config, logger);
+  const context = contextOf(config, logger.child({}, { level: serverLogLevel(config) }));
   const server = new Server(context, run => new MirrorMode(run, sourceOf(config)));
   server.mode.promoteAtStart(request);
   signal.addEventListener('abort', () => server.stop());

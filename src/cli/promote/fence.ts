@@ -66,7 +66,7 @@ export async function fenceAndPromote(
   await runFenceCommand(program, fence, plan);
   const status = withFlags(await method.promote(request), [fenceFlag(program)]);
   if (outcomeOf(status).kind === 'promotion') return status;
-  return withWarning(status, 'the source stays fenced: repeat this command, or undo the fencing');
+  return withWarning(status, 'the primary stays fenced: repeat this command, or undo the fencing');
 }
 
 async function checkFence(plan: PromotionStatus, fence: FenceCommand): Promise<PromotionStatus> {
@@ -113,7 +113,7 @@ async function runFenceCommand(
   const failed = (reason: string): SyncerError =>
     new SyncerError('PROMOTE_FENCE_FAILED', `--fence-command ${reason}: do not switch clients`);
   signal.throwIfAborted();
-  logger.info({ program }, 'fencing the source');
+  logger.info({ program }, 'fencing the primary');
   // Standard output is reserved for the result. The program gets its own process group, so that
   // its children can be killed with it, and cannot fence the source after the operator gave up.
   const child = spawn(program, {
@@ -133,7 +133,7 @@ async function runFenceCommand(
   );
   if (code !== 0)
     throw failed(code === null ? `was killed by ${killedBy}` : `exited with code ${code}`);
-  logger.info('the source is fenced');
+  logger.info('the primary is fenced');
 }
 
 /** Omits etcd-syncer's own variables, which may hold passwords. */

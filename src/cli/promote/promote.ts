@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
 import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, systemCode } from '../../base/errors/errors.ts';
-import type { Logger } from '../../base/logger.ts';
 import { startTask } from '../../base/tasks.ts';
 import { type Context, contextOf } from '../../config/context.ts';
 import { configuredSide } from '../../config/load.ts';
@@ -36,13 +35,20 @@ import { currentConfigOf } from '../options/current-config.ts';
 import { follow, type Polled, type Polling } from '../service/follow.ts';
 import { isMirror, readService } from '../service/running-service.ts';
 import { givenOptions, openTarget, verifyTarget } from '../service/target.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import {
+  hasPlainLog,
+  interruptSignal,
+  preferPlainLog,
+  printJson,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { type FenceCommand, fenceAndPromote, type PromotionMethod } from './fence.ts';
 import { lookUpEarly } from './look-up-early.ts';
 import { findLayers, type Layer, optionsInEffect, type Target } from './options.ts';
 import { PromotionPrinter } from './promotion-printer.ts';
 import { awaitReceiving, rehearse } from './rehearsal.ts';
 import { promotionText, standbyOnlyText, statusToReport } from './report.ts';
+import { ReportPrinter } from './report-printer.ts';
 import type { StandbyOnlyFlags } from './standby-only.ts';
 import { storedFence } from './stored-fence.ts';
 
@@ -87,8 +93,8 @@ const STATUS_HINT =
 const EXAMPLES = `
 Examples:
   etcd-syncer promote --dry-run --config=/etc/etcd-syncer/config.yaml        # check readiness and possible data loss
-  etcd-syncer promote --config=/etc/etcd-syncer/config.yaml                  # planned: source up, its clients stopped
-  etcd-syncer promote --accept-loss --config=/etc/etcd-syncer/config.yaml    # failover: source down
+  etcd-syncer promote --config=/etc/etcd-syncer/config.yaml                  # planned: primary up, its clients stopped
+  etcd-syncer promote --accept-loss --config=/etc/etcd-syncer/config.yaml    # failover: primary down
   etcd-syncer promote --rehearsal --config=/etc/etcd-syncer/config.yaml      # test a failover; end it with --undo
   etcd-syncer promote --accept-loss --standby-only --dest-endpoints=10.1.0.1:2379    # etcd-syncer is lost too
   etcd-syncer promote --accept-loss --standby-only --mode=replica --standby-peers=http://10.1.0.1:2380
@@ -99,7 +105,7 @@ mode, \`etcd-syncer switchover\` swaps the roles of two healthy clusters instead
 
 Options such as --lease-grace and --fence-command can be stored in the configuration. A flag overrides them.
 
-Ctrl-C cancels the promotion until it is recorded at the destination. If it is interrupted after
+Ctrl-C cancels the promotion until it is recorded at the standby. If it is interrupted after
 that, run the same command again to finish it.
 
 Exit code 0: promoted, or ready in a dry run; 3: failed or not ready, with the reason in the output.`;
@@ -122,21 +128,19 @@ interface PromoteFlags extends StandbyOnlyFlags {
 
 export function promoteCommand(parent: Command): void {
   addOptions(parent.command('promote'), 'promote')
-    .description(
-      'make the destination ready for clients and end replication, or rehearse or undo that',
-    )
+    .description('make the standby ready for clients and end replication, or rehearse or undo that')
     .option(
       '--dry-run',
       'report whether a promotion is possible and what would be lost, without changing anything',
     )
     .option(
       '--accept-loss',
-      'promote even if the source is unreachable or still receiving writes; its last writes may be lost',
+      'promote even if the primary is unreachable or still receiving writes; its last writes may be lost',
     )
     .addOption(
       new Option(
         '--rehearsal',
-        "fail over for a test: the source notices nothing, and its writes wait on etcd-syncer's disk",
+        "fail over for a test: the primary notices nothing, and its writes wait on etcd-syncer's disk",
       ).conflicts(['acceptLoss', 'standbyOnly']),
     )
     .addOption(
@@ -168,25 +172,22 @@ export function promoteCommand(parent: Command): void {
     )
     .option(
       '--cluster-id <hex>',
-      "with --standby-only: the source's cluster ID, if the destination has several sources or no readable record of one. With --undo, or a failover during a rehearsal: the standby's, to confirm. With --confirm-primary: the other cluster's, if it is unknown",
+      "with --standby-only: the primary's cluster ID, if the standby has several primaries or no readable record of one. With --undo, or a failover during a rehearsal: the standby's, to confirm. With --confirm-primary: the other cluster's, if it is unknown",
       parseClusterId,
     )
     .option(
       '--accept-incomplete',
       "with --standby-only: promote a rehearsal's data or, in mirror mode, a partial copy",
     )
-    .option('--check', 'compare the destination with the source before ending replication')
+    .option('--check', 'compare the standby with the primary before ending replication')
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (options: Record<string, unknown> & PromoteFlags) => {
       validateFlags(options);
+      preferPlainLog(options);
       if (options.confirmPrimary !== undefined) {
         const { confirm } = await import('./confirm-primary.ts');
-        return await confirm(
-          withReadableLog(await currentConfigOf(options), options),
-          options.confirmPrimary,
-          options,
-        );
+        return await confirm(await currentConfigOf(options), options.confirmPrimary, options);
       }
       if (options.confirmCleanup)
         return await (await import('./confirm-cleanup.ts')).confirmCleanup(options);
@@ -195,18 +196,17 @@ export function promoteCommand(parent: Command): void {
         return;
       }
       const { standbyOnly } = options;
-      const { status, url } = await promote(options);
+      const report = new ReportPrinter(process.stdout);
+      const { status, url } = await promote(options, report);
       const isReady = status.ready && status.error === undefined;
-      printResult(options, { url, standby_only: standbyOnly, ...status }, () =>
-        standbyOnly ? standbyOnlyText(status) : promotionText(status, url),
-      );
+      if (options.json) printJson({ url, standby_only: standbyOnly, ...status });
+      else
+        report.printFinal(
+          status,
+          standbyOnly ? standbyOnlyText(status) : promotionText(status, url),
+        );
       if (!isReady) process.exitCode = EXIT_NOT_READY;
     });
-}
-
-/** The log is mixed with the report, so it is JSON only on request. */
-function withReadableLog(config: Config, { json }: PromoteFlags): Config {
-  return json === true ? config : { ...config, logFormat: config.logFormat ?? 'console' };
 }
 
 function validateFlags(flags: PromoteFlags): void {
@@ -224,19 +224,22 @@ async function undo(flags: Record<string, unknown> & PromoteFlags): Promise<bool
   const { undoMirror } = await import('./undo-mirror.ts');
   const { completeConfig } = await import('../options/load-config.ts');
   const config = await currentConfigOf(flags, completeConfig);
-  return await undoMirror(withReadableLog(config, flags), flags, () => readService(flags));
+  return await undoMirror(config, flags, () => readService(flags));
 }
 
 async function promote(
   flags: Record<string, unknown> & PromoteFlags,
+  report: ReportPrinter,
 ): Promise<{ readonly status: PromotionStatus; readonly url?: string }> {
   const loaded = settingsOf(flags);
-  const config = withReadableLog(loaded.config, flags);
+  const { config } = loaded;
   const given = givenOptions(flags);
   await lookUpEarly(config);
   const logger = stderrLogger(config);
   const context = contextOf(config, logger);
   const signal = interruptSignal('the command was interrupted');
+  const newPrinter = (): PromotionPrinter =>
+    new PromotionPrinter(process.stderr, hasPlainLog(config) ? { report } : { logger });
   const prepare = (target: Target) => {
     const layers = findLayers(loaded, target, logger);
     const options = optionsInEffect(loaded, layers, target);
@@ -260,7 +263,7 @@ async function promote(
       ...offlineTarget(current.config),
       ...(isNamed && { isReversed: undefined }),
     });
-    return { status: await run(fromStandby(current, flags, signal)) };
+    return { status: await run(fromStandby(current, flags, newPrinter, signal)) };
   }
   using running = await openTarget(config, given, logger);
   try {
@@ -268,7 +271,7 @@ async function promote(
     const isAtSocket = running.url === socketUrl(config.dataDir);
     const { options, run } = prepare({ ...targetOf(service), isAtSocket });
     const hasStoredOptions = service.promotion_options !== undefined;
-    const remote = { running, hasStoredOptions, logger, signal };
+    const remote = { running, hasStoredOptions, newPrinter, signal };
     // The process may still exit before it gets the request, often because of the same disaster.
     const status = await run({
       mayCompleteCopy: service.mode !== 'replica',
@@ -282,18 +285,18 @@ async function promote(
     if (config.mode !== 'replica')
       logger.info(
         { url: running.url },
-        'no etcd-syncer is running at this address; promoting from --data-dir, which waits a few seconds if the source does not respond',
+        'promoting from --data-dir, because no etcd-syncer is running at this address',
       );
     const { fromDataDir } = await import('./data-dir.ts');
     const { run } = prepare(await stoppedTarget(context));
-    return { status: await run(await fromDataDir(context, signal)) };
+    return { status: await run(await fromDataDir(context, newPrinter, signal)) };
   }
 }
 
 interface Remote {
   readonly running: RunningSyncer;
   readonly hasStoredOptions: boolean;
-  readonly logger: Logger;
+  readonly newPrinter: () => PromotionPrinter;
   readonly signal: AbortSignal;
 }
 
@@ -312,7 +315,7 @@ async function assessThroughRunning(
  * cancels the promotion, so that it does not continue unnoticed.
  */
 async function promoteThroughRunning(
-  { running, hasStoredOptions, logger, signal: stopped }: Remote,
+  { running, hasStoredOptions, newPrinter, signal: stopped }: Remote,
   request: PromotionRequest,
   options: PromotionOptions,
 ): Promise<PromotionStatus> {
@@ -321,7 +324,7 @@ async function promoteThroughRunning(
   try {
     const call = { method: 'POST', path: PROMOTE_PATH, body, asOperator: true } as const;
     const initial = (await running.call(call)) as Partial<PromotionStatus>;
-    using printer = new PromotionPrinter(process.stderr, logger);
+    using printer = newPrinter();
     if (isStatus(initial)) printer.show(initial);
     const status = await followPromotion(running, request, stopped, promotion => {
       printer.show(promotion);
@@ -436,7 +439,7 @@ function chooseFence(
 ): FenceCommand['programFor'] | undefined {
   if (destFenceCommand !== undefined) {
     const text =
-      "--dest-fence-command is the service's option: name the current source's program with --fence-command";
+      "--dest-fence-command is the service's option: name the current primary's program with --fence-command";
     throw new SyncerError('CONFIG_INVALID', text);
   }
   if (fenceCommand !== undefined) return isFence(fenceCommand) ? () => fenceCommand : undefined;

@@ -7,6 +7,7 @@ import type { PromotionStatus } from '../../server/promotion/types.ts';
 import {
   describeStep,
   describeStepProgress,
+  hasEnded,
   type ShownStep,
   type StepProgress,
   shownStep,
@@ -15,9 +16,10 @@ import { formatBar } from '../terminal/progress-bar.ts';
 import { currentTasks } from '../terminal/progress.ts';
 import { runnable } from '../terminal/runnable.ts';
 import { drawLine, type Screen } from '../terminal/screen.ts';
-import { completionText, interimText } from './report.ts';
+import { completionText, interimLines } from './report.ts';
+import type { ReportPrinter } from './report-printer.ts';
 
-/** Interval between log lines about the progress of one step. */
+/** Interval between lines about the progress of one step. */
 const PROGRESS_MS = 2_000;
 const LEASE_PROGRESS_MS = 10_000;
 /**
@@ -27,69 +29,125 @@ const LEASE_PROGRESS_MS = 10_000;
  */
 const SETTLING_MS = 2_000;
 
+/** Most promotions end this soon after clients can switch, and get their report in one part. */
+const REPORT_DELAY_MS = 300;
+
+/** People get plain steps and a report. Programs get log entries with fields. */
+type Output =
+  | { readonly report: ReportPrinter; readonly logger?: undefined }
+  | { readonly report?: undefined; readonly logger: Logger };
+
 /**
  * Prints the steps of a promotion and their progress, and announces when clients can switch. The
- * output is a checklist on a terminal, and log lines otherwise. Call `show` several times a second.
+ * steps are a checklist on a terminal, and lines otherwise. Call `show` several times a second.
  */
 export class PromotionPrinter implements Disposable {
   readonly #screen: Screen;
-  readonly #logger: Logger;
+  readonly #output: Output;
   #step: ShownStep | undefined;
+  /** The current step's text, if it is shown to people. */
+  #label: string | undefined;
   /** Keeps the log from falling silent during a step that has no figures. */
   #task: Task | undefined;
   #stepStartedMs = 0;
   #loggedMs = 0;
-  #wasOpenToClients: boolean | undefined;
+  #wasClosedToClients = false;
+  #openedMs: number | undefined;
   #hasInterimReport = false;
   #explainedStep: PromotionStatus['step'] | undefined;
 
-  constructor(screen: Screen, logger: Logger) {
+  constructor(screen: Screen, output: Output) {
     this.#screen = screen;
-    this.#logger = logger;
+    this.#output = output;
   }
 
   show(promotion: PromotionStatus | undefined, nowMs = performance.now()): void {
     if (promotion === undefined) return;
-    const { complete } = promotion;
-    const step = shownStep(promotion);
-    const isNew = step !== this.#step;
-    if (isNew) {
-      this.#finishStep(nowMs, step === 'refused' ? '✗' : '✓');
-      this.#step = step;
-      this.#stepStartedMs = nowMs;
-      this.#task?.[Symbol.dispose]();
-      this.#task = startTask(describeStep(step));
-    }
-    const isOpenToClients = complete !== undefined;
-    if (promotion.progress !== undefined || step === 'settling leases' || isOpenToClients)
-      this.#task?.[Symbol.dispose]();
-    // `complete` is set, to true or false, once clients can switch. Announce that only when it
-    // happens during this command, not for a promotion that had finished earlier.
-    if (isOpenToClients && this.#wasOpenToClients === false && !promotion.promoted_before)
-      this.#printLine(completionText(promotion));
-    this.#wasOpenToClients = isOpenToClients;
+    const { report, logger } = this.#output;
+    // `complete` is set, to true or false, once clients can switch.
+    const isOpen = promotion.complete !== undefined;
+    this.#enter(promotion, nowMs);
+    if (promotion.progress !== undefined || isOpen) this.#task?.[Symbol.dispose]();
+    if (isOpen) this.#openedMs ??= nowMs;
+    if (report) this.#reportEarly(report, promotion, nowMs);
+    else this.#announce(promotion, nowMs);
+    this.#wasClosedToClients = !isOpen;
     if (this.#screen.isTTY === true) this.#draw(promotion);
-    else if (isNew || (promotion.progress !== undefined && nowMs - this.#loggedMs > PROGRESS_MS)) {
-      const { confirmed, committed, progress } = promotion;
-      const text = promotion.dry_run ? 'promotion dry run' : 'promoting';
-      this.#logger.info({ step, confirmed, committed, ...progress }, text);
-      this.#loggedMs = nowMs;
-    } else if (step === 'settling leases' && nowMs - this.#loggedMs > LEASE_PROGRESS_MS) {
-      this.#logger.info({ ...promotion.leases }, describeGrace(promotion) ?? describeStep(step));
-      this.#loggedMs = nowMs;
-    }
+    else if (logger) this.#log(logger, promotion, nowMs);
+    else this.#printProgress(promotion, nowMs);
     this.#explainWait(promotion);
-    const isLong = step === 'settling leases' && nowMs - this.#stepStartedMs > SETTLING_MS;
-    if (isLong && !this.#hasInterimReport) {
-      this.#hasInterimReport = true;
-      this.#printLine(interimText(promotion));
-    }
   }
 
   /** Clears the current line for the next output. */
   [Symbol.dispose](): void {
     this.#task?.[Symbol.dispose]();
     if (this.#screen.isTTY === true) drawLine(this.#screen, '');
+  }
+
+  #enter(promotion: PromotionStatus, nowMs: number): void {
+    const label = this.#labelOf(promotion);
+    if (label === this.#label) return;
+    this.#finishStep(nowMs, promotion.step === 'refused' || promotion.error ? '✗' : '✓');
+    this.#label = label;
+    this.#stepStartedMs = nowMs;
+    this.#loggedMs = nowMs;
+    this.#task?.[Symbol.dispose]();
+    if (label === undefined) return;
+    this.#task = startTask(label);
+    if (this.#screen.isTTY !== true && this.#output.report) this.#printLine(label);
+  }
+
+  /** Once clients can switch, only a long wait for their leases is worth a step. */
+  #labelOf(promotion: PromotionStatus): string | undefined {
+    const isSettling = promotion.step === 'settling leases' && this.#hasInterimReport;
+    const isShown = !hasEnded(promotion) && (promotion.complete === undefined || isSettling);
+    return isShown ? describeStep(shownStep(promotion)) : undefined;
+  }
+
+  #reportEarly(report: ReportPrinter, promotion: PromotionStatus, nowMs: number): void {
+    const isDue = nowMs - (this.#openedMs ?? nowMs) >= REPORT_DELAY_MS;
+    if (!isDue || this.#hasInterimReport || promotion.dry_run || promotion.error) return;
+    this.#hasInterimReport = true;
+    report.printInterim(promotion);
+  }
+
+  /** Announces only a promotion that completes during this command. */
+  #announce(promotion: PromotionStatus, nowMs: number): void {
+    if (this.#openedMs === undefined || promotion.complete === undefined) return;
+    if (this.#wasClosedToClients && !promotion.promoted_before)
+      this.#printLine(completionText(promotion));
+    const isLong = promotion.step === 'settling leases' && nowMs - this.#openedMs > SETTLING_MS;
+    if (!isLong || this.#hasInterimReport) return;
+    this.#hasInterimReport = true;
+    this.#printLine(interimLines(promotion).join('\n'));
+  }
+
+  #log(logger: Logger, promotion: PromotionStatus, nowMs: number): void {
+    const { confirmed, committed, progress, leases, dry_run } = promotion;
+    const step = shownStep(promotion);
+    const isNew = step !== this.#step;
+    if (!isNew && !this.#isProgressDue(promotion, nowMs)) return;
+    this.#step = step;
+    this.#loggedMs = nowMs;
+    if (isNew || progress !== undefined)
+      logger.info(
+        { step, confirmed, committed, ...progress },
+        dry_run ? 'promotion dry run' : 'promoting',
+      );
+    else logger.info({ ...leases }, describeGrace(promotion) ?? describeStep(step));
+  }
+
+  #printProgress(promotion: PromotionStatus, nowMs: number): void {
+    const progress = this.#isProgressDue(promotion, nowMs) && progressOf(promotion);
+    if (!progress || this.#label === undefined) return;
+    this.#loggedMs = nowMs;
+    this.#printLine(`${this.#label}: ${progress.detail}`);
+  }
+
+  #isProgressDue({ step, progress }: PromotionStatus, nowMs: number): boolean {
+    const silentMs = nowMs - this.#loggedMs;
+    if (progress !== undefined) return silentMs > PROGRESS_MS;
+    return step === 'settling leases' && silentMs > LEASE_PROGRESS_MS;
   }
 
   /**
@@ -108,21 +166,17 @@ export class PromotionPrinter implements Disposable {
 
   /** Prints the step that has just ended, with its outcome and duration. */
   #finishStep(nowMs: number, mark: string): void {
-    if (this.#screen.isTTY !== true || this.#step === undefined) return;
+    if (this.#screen.isTTY !== true || this.#label === undefined) return;
     const took = formatSeconds((nowMs - this.#stepStartedMs) / 1_000);
-    drawLine(this.#screen, `${mark} ${this.#step}, ${took}`);
+    drawLine(this.#screen, `${mark} ${this.#label}, ${took}`);
     this.#screen.write('\n');
   }
 
   #draw(promotion: PromotionStatus): void {
-    const { progress, leases } = promotion;
-    const step = shownStep(promotion);
-    if (step === 'done' || step === 'refused') return;
-    const isSettling = step === 'settling leases';
-    const counts = progress ?? (isSettling && leases ? leaseProgress(leases) : undefined);
-    const grace = isSettling ? describeGrace(promotion) : undefined;
-    const detail = grace ?? (counts && describeStepProgress(counts));
-    const task = detail === undefined ? currentTasks().at(-1) : { step, detail, ...counts };
+    const step = this.#label;
+    if (step === undefined) return;
+    const progress = progressOf(promotion);
+    const task = progress ? { step, ...progress } : currentTasks().at(-1);
     drawLine(this.#screen, task ? formatBar(task, this.#screen) : `  ${step}`);
   }
 
@@ -131,6 +185,17 @@ export class PromotionPrinter implements Disposable {
     if (this.#screen.isTTY === true) drawLine(this.#screen, '');
     this.#screen.write(`${runnable(text)}\n`);
   }
+}
+
+function progressOf(
+  promotion: PromotionStatus,
+): (Partial<StepProgress> & { readonly detail: string }) | undefined {
+  const { step, progress, leases } = promotion;
+  const isSettling = step === 'settling leases';
+  const counts = progress ?? (isSettling && leases ? leaseProgress(leases) : undefined);
+  const grace = isSettling ? describeGrace(promotion) : undefined;
+  const detail = grace ?? (counts && describeStepProgress(counts));
+  return detail === undefined ? undefined : { ...counts, detail };
 }
 
 function leaseProgress({ watched, alive, revoked, gone, unknown }: LeaseCounts): StepProgress {

@@ -13,7 +13,7 @@ import { destinationText } from './report.ts';
 const POLL_MS = 200;
 const RECONNECT_TIMEOUT_MS = 15_000;
 const NOT_RECEIVING =
-  'etcd-syncer has not reconnected to the source yet, so a real failover would lack its latest writes: check `etcd-syncer status`';
+  'etcd-syncer has not reconnected to the primary yet, so a real failover would lack its latest writes: check `etcd-syncer status`';
 
 /** Shows the plan of a rehearsal, asks, and starts it. It never fences the source. */
 export async function rehearse(
@@ -56,7 +56,7 @@ export async function awaitReceiving(
   result: PromotionStatus,
 ): Promise<PromotionStatus> {
   if (!result.rehearsal || result.dry_run || result.step !== 'done') return result;
-  using _ = startTask('reconnecting to the source');
+  using _ = startTask('reconnecting to the primary');
   const deadlineMs = performance.now() + RECONNECT_TIMEOUT_MS;
   return await follow(running, { ...polling, intervalMs: POLL_MS }, status => {
     if (status !== undefined && isReceiving(status)) return result;

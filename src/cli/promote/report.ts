@@ -1,12 +1,13 @@
 import { isAboutDestination, isErrorCode } from '../../base/errors/error-codes.ts';
+import { countEntriesBetween } from '../../base/model/position.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCount, formatEntries } from '../../base/util/units.ts';
 import { describeGrace, leaseRows } from '../../clusters/inherited-leases/report.ts';
 import { isPromotionComplete, outcomeOf } from '../../server/promotion/outcome.ts';
 import {
-  describeStep,
   type PromotionIssue,
   type PromotionStatus,
+  UNSENT_WRITES,
 } from '../../server/promotion/types.ts';
 import type { RestartKind } from '../../server/restarts/types.ts';
 import { describeRestart, NAMED_LIKE_A_LOCK } from '../../server/restarts/types.ts';
@@ -21,8 +22,13 @@ import { describeRestart, NAMED_LIKE_A_LOCK } from '../../server/restarts/types.
 
 type Row = readonly [name: string, value: string | undefined];
 
-const REPLICATION_ENDED =
-  'replication to the destination has ended; to get a standby again, see docs/4-recover/failback.md';
+const REPLICATION_ENDED = 'replication has ended, so there is nothing left to promote';
+const AFTER_PROMOTION =
+  'Keep clients away from the old primary. To get a standby again, see docs/4-recover/failback.md.';
+const END_REHEARSAL = 'End the rehearsal with `etcd-syncer promote --undo`.';
+export const REPEAT_FOR_REAL =
+  'This was a dry run. To go ahead, repeat the command without --dry-run.';
+export const RESOLVE_BLOCKERS = 'Resolve what is listed above, and repeat the command.';
 
 /**
  * Returns the status to report, flagged if the destination had been promoted before this command.
@@ -55,35 +61,30 @@ export function statusToReport(
  *   process handled it
  */
 export function promotionText(status: PromotionStatus, url?: string): string {
-  // A revision of 0 means that it is not known.
-  const revision = status.revision === 0 ? '' : ` (source revision ${status.revision})`;
+  const roles = rolesOf(status);
   const hasRevisions = status.revision > 0 && status.destination_revision > 0;
   const backlog = status.dry_run && status.confirmed > 0 && status.committed > status.confirmed;
   const sourceRevision = backlog
     ? `at ${status.revision} before the backlog`
     : `up to ${status.highest_revision}`;
   const positions: readonly Row[] = [
-    ['source', `cluster ${status.cluster_id}, ${sourceText(status)}`],
-    ['destination', destinationText(status)],
-    ['received', String(status.received)],
-    ['committed', `${status.committed}, as last reported by the source`],
+    ...clusterRows(status, `cluster ${status.cluster_id}, ${sourceText(status)}`),
     [
-      'confirmed',
-      status.confirmed === 0 && status.received > 0 && status.unapplied === 0
-        ? 'not known until the standby has a leader'
-        : `${status.confirmed}, at the destination${revision}`,
+      'backlog',
+      backlog
+        ? `${formatEntries(countEntriesBetween(status.confirmed, status.committed))}, to be applied first`
+        : undefined,
     ],
-    ['backlog', backlog ? `up to ${status.committed}, which is applied first` : undefined],
     [
       'not applied',
       status.unapplied === 0
-        ? 'none'
+        ? undefined
         : `${formatEntries(status.unapplied)}: not known to be committed, or received after replication ended`,
     ],
     [
       'revisions',
       hasRevisions
-        ? `source ${sourceRevision}, destination at ${status.destination_revision}`
+        ? `${roles.source} ${sourceRevision}, ${roles.destination} at ${status.destination_revision}`
         : undefined,
     ],
     [
@@ -114,16 +115,38 @@ function refusalHeadline({ error }: PromotionStatus, url: string | undefined): s
 
 /** Formats the result of --standby-only, which knows the source only through the standby's data. */
 export function standbyOnlyText(status: PromotionStatus): string {
-  const { cluster_id, revision, destination_revision } = status;
+  const { cluster_id, destination_revision } = status;
   return reportText(status, [
-    ['source', cluster_id === '0' ? 'not contacted' : `cluster ${cluster_id}, not contacted`],
-    ['destination', destinationText(status)],
-    ['data', revision === 0 ? undefined : `as of source revision ${revision}`],
-    ['revision', destination_revision === 0 ? undefined : `destination at ${destination_revision}`],
+    ...clusterRows(
+      status,
+      cluster_id === '0' ? 'not contacted' : `cluster ${cluster_id}, not contacted`,
+    ),
+    [
+      'revision',
+      destination_revision === 0
+        ? undefined
+        : `${rolesOf(status).destination} at ${destination_revision}`,
+    ],
     ['learner', status.seat],
     ['leases', status.leases && leasesText(status.leases)],
     ...leaseRows(status),
   ]);
+}
+
+function rolesOf(status: PromotionStatus): Readonly<Record<'source' | 'destination', string>> {
+  return isPromotionComplete(status)
+    ? { source: 'old primary', destination: 'new primary' }
+    : { source: 'primary', destination: 'standby' };
+}
+
+function clusterRows(status: PromotionStatus, source: string): readonly Row[] {
+  const roles = rolesOf(status);
+  return [
+    [roles.source, source],
+    [roles.destination, destinationText(status)],
+    // A revision of 0 means that it is not known.
+    ['data', status.revision === 0 ? undefined : `as of source revision ${status.revision}`],
+  ];
 }
 
 /** Returns the URLs that clients switch to. A member that has never started has published none. */
@@ -141,9 +164,10 @@ function reportText(status: PromotionStatus, all: readonly Row[], refusal?: stri
   const width = Math.max(...rows.map(({ name }) => name.length));
   return [
     headline(status, refusal),
+    ...lossLines(status),
     ...rows.map(({ name, value }) => `  ${name.padEnd(width)}  ${value}`),
     ...hindrances.map(issue => `  blocker: ${issueText(issue)}`),
-    ...warningsOf(status).map(issue => `  warning: ${issueText(issue)}`),
+    ...warningLines(status),
     ...restartLines(status),
     // Do not repeat an error that is already listed as a blocker.
     ...(error === undefined || hindrances.some(({ code }) => code === error.code)
@@ -159,17 +183,38 @@ function reportText(status: PromotionStatus, all: readonly Row[], refusal?: stri
  * Formats the headline and warnings of a promotion during its last step, in which clients can
  * already switch and the leases that they do not renew are revoked.
  */
-export function interimText(status: PromotionStatus): string {
-  const warningLines = warningsOf(status).map(issue => `  warning: ${issueText(issue)}`);
+export function interimLines(status: PromotionStatus): readonly string[] {
   const grace = describeGrace(status);
-  const graceLines =
-    grace === undefined ? [] : [`  grace: ${grace}; clients need not wait for that`];
-  return [headline(status), ...warningLines, ...restartLines(status), ...graceLines]
-    .map(printable)
-    .join('\n');
+  return [
+    headline(status),
+    ...lossLines(status),
+    ...warningLines(status),
+    ...restartLines(status),
+    ...(grace === undefined ? [] : [`  grace: ${grace}; clients need not wait for that`]),
+  ].map(printable);
 }
 
-/** The warnings come first, since some of them say what to do before any client moves. */
+/**
+ * Says what to do next.
+ *
+ * @param isReminder true if this command has already told the operator to switch clients
+ */
+export function closingLines(status: PromotionStatus, isReminder: boolean): readonly string[] {
+  const { kind } = outcomeOf(status);
+  const { complete, dry_run, error, ready, promoted_before } = status;
+  if (kind === 'rehearsal')
+    return complete === undefined || error ? [END_REHEARSAL] : [switchLine(status), END_REHEARSAL];
+  if (isPromotionComplete(status))
+    return [AFTER_PROMOTION, switchLine(status, isReminder || promoted_before)];
+  if (kind === 'promotion')
+    return [`To finish, run the same command ${dry_run ? 'without --dry-run' : 'again'}.`];
+  // An interruption's message is its own advice, and a cancellation needs none.
+  if (error?.code === 'INTERRUPTED' || error?.code === 'PROMOTE_CALLED_OFF') return [];
+  if (!ready || error !== undefined) return [RESOLVE_BLOCKERS];
+  return dry_run ? [REPEAT_FOR_REAL] : [];
+}
+
+/** For a log with fields. The warnings come first, since some say what to do before any client moves. */
 export function completionText(status: PromotionStatus): string {
   // The other restarts can wait for the report.
   const lines = [
@@ -177,29 +222,50 @@ export function completionText(status: PromotionStatus): string {
     ...restartLines(status, 'locks'),
   ].map(printable);
   const heading = status.rehearsal ? 'Before you test:' : 'Before you switch clients:';
-  return [...(lines.length > 0 ? [heading, ...lines] : []), printable(resultLine(status))].join(
-    '\n',
-  );
+  return [...(lines.length > 0 ? [heading, ...lines] : []), switchLine(status)].join('\n');
 }
 
-function resultLine(status: PromotionStatus): string {
-  const { rehearsal, not_serving: absent } = status;
-  if (absent === undefined)
-    return rehearsal
-      ? 'The standby is writable. Start the clients that you want to test.'
-      : 'Promotion complete. Switch clients to the destination now.';
+export function switchLine(status: PromotionStatus, isReminder = false): string {
+  const { rehearsal, not_serving: absent = [] } = status;
   const names = absent.map(({ name }) => name).join(', ');
   const problem =
     absent.length > 1 ? `members ${names} do not serve` : `member ${names} does not serve`;
-  const urls = servingUrls(status).join() || 'the other members';
-  return rehearsal
-    ? `The standby is writable, but ${problem}. Start the clients that you want to test, at ${urls}.`
-    : `Promoted, but ${problem}. Switch clients to the destination now, using only ${urls}.`;
+  const urls = servingUrls(status).join();
+  const action = rehearsal
+    ? 'Start the clients that you want to test'
+    : `Switch clients to the new primary ${isReminder ? 'if you have not yet done so' : 'now'}`;
+  return printable(
+    absent.length > 0
+      ? `${rehearsal ? 'The standby is writable' : 'Promoted'}, but ${problem}. ${action}, using only ${urls || 'the other members'}.`
+      : `${rehearsal ? 'The standby is writable' : 'Promotion complete'}. ${action}${urls ? `: ${urls}` : '.'}`,
+  );
 }
 
 function servingUrls({ destination, client_urls, not_serving = [] }: PromotionStatus): string[] {
   const avoided = not_serving.flatMap(member => member.client_urls);
   return [...new Set(client_urls ?? destination.split(','))].filter(url => !avoided.includes(url));
+}
+
+function mayHaveLostWrites(status: PromotionStatus): boolean {
+  return isPromotionComplete(status) && !status.complete;
+}
+
+function isAboutUnsentWrites({ text }: PromotionIssue): boolean {
+  return text.startsWith(UNSENT_WRITES);
+}
+
+/** Prefers the warning's words, since it also says when replication was last caught up. */
+function lossLines(status: PromotionStatus): readonly string[] {
+  if (!mayHaveLostWrites(status)) return [];
+  const { text = 'the last writes that the old primary acknowledged may be missing' } =
+    status.warnings.find(isAboutUnsentWrites) ?? {};
+  return [`Possible loss: ${text}.`];
+}
+
+function warningLines(status: PromotionStatus): readonly string[] {
+  return warningsOf(status)
+    .filter(issue => !(mayHaveLostWrites(status) && isAboutUnsentWrites(issue)))
+    .map(issue => `  warning: ${issueText(issue)}`);
 }
 
 /** The JSON names locks in both lists, and the text in only one. */
@@ -236,35 +302,25 @@ function rehearsalHeadline(at: string, seconds: number | undefined): string {
     seconds === undefined
       ? 'its failover did not finish'
       : `clients would have waited ${seconds.toFixed(1)} s`;
-  return `Rehearsal started at ${at}: ${result}. End it with \`etcd-syncer promote --undo\`.`;
+  return `Rehearsal started at ${at}: ${result}.`;
 }
 
 function promotedHeadline(
-  { dry_run, promoted_before, seconds, step }: PromotionStatus,
+  { promoted_before, seconds }: PromotionStatus,
   at: string,
   isLossless: boolean | undefined,
 ): string {
-  if (isLossless === undefined) {
-    const next = dry_run ? '. To finish, run the same command without --dry-run' : '';
-    return `Promoted at ${at}, but the promotion is not complete: do not switch clients yet${next}.`;
-  }
-  const rest = step === 'done' ? '' : ` (${describeStep(step)})`;
-  if (promoted_before === true) {
-    const loss = isLossless
-      ? ''
-      : ' The last writes that the source acknowledged before then may be missing.';
-    return `The destination was already promoted at ${at}: nothing has been replicated since then.${loss}${rest}`;
-  }
-  const loss = isLossless
-    ? 'no writes were lost'
-    : 'the last writes that the source acknowledged may be missing';
+  if (isLossless === undefined)
+    return `Promoted at ${at}, but the promotion is not complete: do not switch clients yet.`;
+  if (promoted_before === true)
+    return `The standby was already promoted at ${at}: nothing has been replicated since then.`;
   const time = seconds === undefined ? '' : `; ready for clients after ${seconds.toFixed(1)} s`;
-  return `Promoted at ${at}: ${loss}${time}.${rest}`;
+  return `Promoted at ${at}${isLossless ? ': no writes were lost' : ''}${time}.`;
 }
 
 function unpromotedHeadline({ dry_run, ready, error }: PromotionStatus, refusal: string): string {
   if (error?.code === 'INTERRUPTED')
-    return 'Interrupted: the destination may or may not have been promoted.';
+    return 'Interrupted: the standby may or may not have been promoted.';
   if (!ready || error !== undefined) return dry_run ? 'not ready' : refusal;
   return dry_run ? 'ready' : 'Promoting.';
 }

@@ -18,7 +18,7 @@ import { clientsFile, readClients, UNEXAMINED } from '../../server/restarts/clie
 import { withRestarts } from '../../server/restarts/facts.ts';
 import type { Clients } from '../../server/restarts/restarts.ts';
 import type { PromotionMethod } from './fence.ts';
-import { PromotionPrinter } from './promotion-printer.ts';
+import type { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
 
 const PRINT_MS = 50;
@@ -41,6 +41,7 @@ export interface StandbyOnlyFlags {
 export function fromStandby(
   context: Context,
   flags: StandbyOnlyFlags,
+  newPrinter: () => PromotionPrinter,
   signal: AbortSignal,
 ): PromotionMethod {
   return {
@@ -48,7 +49,7 @@ export function fromStandby(
     assess: request => run(createPromotion(context, request, flags), signal),
     promote: async request => {
       const promotion = createPromotion(context, request, flags);
-      using printer = new PromotionPrinter(process.stderr, context.logger);
+      using printer = newPrinter();
       printer.show(promotion.status);
       let surveying: Promise<Clients> | undefined;
       const timer = setInterval(() => {
@@ -58,9 +59,12 @@ export function fromStandby(
         if (current?.complete !== undefined && current.lease_grace !== undefined)
           surveying ??= findClients(context, current, signal);
       }, PRINT_MS);
-      const status = await run(promotion, signal).finally(() => clearInterval(timer));
+      // The printer keeps running during the survey, for which clients need not wait.
+      using _ = { [Symbol.dispose]: () => clearInterval(timer) };
+      const status = await run(promotion, signal);
       printer.show(status);
-      const clients = await (surveying ?? findClients(context, status, signal));
+      surveying ??= findClients(context, status, signal);
+      const clients = await surveying;
       const { mirror, skipEffect } = promotion;
       const named = withRestarts(status, { request, mirror, skipEffect }, clients);
       const warnings = named.warnings.map(warning => ({

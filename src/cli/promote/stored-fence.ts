@@ -68,6 +68,6 @@ function requireSafe(program: string, { file, isTrusted }: Layer): void {
 }
 
 function refusal(problem: string): SyncerError {
-  const advice = `name the program with --fence-command, or fence the source yourself and add --fence-command=${NO_FENCE}`;
+  const advice = `name the program with --fence-command, or fence the primary yourself and add --fence-command=${NO_FENCE}`;
   return new SyncerError('PROMOTE_FENCE_FAILED', `${problem}: ${advice}`);
 }

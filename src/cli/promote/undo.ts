@@ -21,6 +21,7 @@ import { printResult } from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { ServiceTasks } from '../terminal/progress.ts';
 import { runnable } from '../terminal/runnable.ts';
+import { REPEAT_FOR_REAL, RESOLVE_BLOCKERS } from './report.ts';
 
 /* `promote --undo`: the dialogue with the operator, which is the same in both modes. */
 
@@ -95,9 +96,7 @@ async function carryOut(
   if (plan.blockers.length > 0) return { outcome: 'not-ready', plan };
   if (flags.dryRun) return { outcome: 'ready', plan };
   const id = plan.standby_cluster_id;
-  if (
-    (flags.clusterId?.toString(16) ?? (plan.rehearsal && !plan.unproven ? id : undefined)) !== id
-  ) {
+  if ((flags.clusterId?.toString(16) ?? (needsClusterId(plan) ? undefined : id)) !== id) {
     const text = `clients may have moved to the promoted cluster. To discard their writes, confirm its ID with --cluster-id=${id}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
@@ -105,6 +104,10 @@ async function carryOut(
   const { warning, ...saved } = await method.carryOut();
   const copy = 'unsaved' in saved ? saved : { saved };
   return { outcome: 'undone', plan, ...copy, warning, pending: await method.follow() };
+}
+
+function needsClusterId({ rehearsal, unproven }: UndoPlan): boolean {
+  return !rehearsal || Boolean(unproven);
 }
 
 /** See `UndoMethod.follow`. */
@@ -130,7 +133,7 @@ function planLines(plan: UndoPlan, service: Status | undefined): string[] {
   const { rehearsal, promoted_at, source_cluster_id, standby_cluster_id, blockers } = plan;
   const since = promoted_at === undefined ? '' : ` at ${promoted_at}`;
   return [
-    `Source:  cluster ${source_cluster_id}`,
+    `Primary: cluster ${source_cluster_id}`,
     `Standby: cluster ${standby_cluster_id}, promoted${since}${rehearsal ? ' for a rehearsal' : ''}`,
     ...(rehearsal ? [] : useLines(plan, service)),
     ...(blockers.length > 0
@@ -157,9 +160,14 @@ function useLines({ later_revisions: later }: UndoPlan, service: Status | undefi
 
 function endLines(result: UndoResult): string[] {
   const { outcome, plan, saved, unsaved, warning, pending, write_hold } = result;
-  if (outcome === 'ready' && plan?.rehearsal === false)
-    return [`The undo needs --cluster-id=${plan.standby_cluster_id} as a confirmation.`, outcome];
-  if (outcome === 'ready' || outcome === 'not-ready') return [outcome.replace('-', ' ')];
+  if (outcome === 'not-ready') return ['not ready', RESOLVE_BLOCKERS];
+  if (outcome === 'ready') {
+    const confirmation =
+      plan && needsClusterId(plan)
+        ? ` The undo needs --cluster-id=${plan.standby_cluster_id} as a confirmation.`
+        : '';
+    return [outcome, `${REPEAT_FOR_REAL}${confirmation}`];
+  }
   const lost = saved?.compacted_revision;
   return [
     saved &&
@@ -169,7 +177,7 @@ function endLines(result: UndoResult): string[] {
       `Warning: the standby had compacted revision ${lost}, so the changes up to it lack deletions and overwritten values.`,
     outcome === 'undone' ? 'The promotion is undone.' : 'The standby is not promoted.',
     pending && `It is not known to have caught up, because ${pending}.`,
-    outcome === 'undone' && pending === undefined && 'The standby has caught up with the source.',
+    outcome === 'undone' && pending === undefined && 'The standby has caught up with the primary.',
     warning && `Warning: ${warning}`,
     write_hold?.suspends_forwarding
       ? `Warning: ${describeHold(write_hold)}. ${RELEASE_HOLD}`

@@ -6,11 +6,11 @@ import type {
 } from '../../server/status/fields/switchover-status.ts';
 
 const FORWARDING = [
-  "Afterwards the old source's clients depend on etcd-syncer, which forwards their writes.",
-  'Its CAs and peer ports then grant root at the new source. To prevent that, run with --forward-writes=false.',
+  "Afterwards the old primary's clients depend on etcd-syncer, which forwards their writes.",
+  'Its CAs and peer ports then grant root at the new primary. To prevent that, run with --forward-writes=false.',
 ];
 const READ_ONLY = [
-  'Afterwards the old source is read-only, because of --forward-writes=false.',
+  'Afterwards the old primary is read-only, because of --forward-writes=false.',
   'Move its clients at once: their writes will fail, and their leases will expire.',
 ];
 
@@ -34,17 +34,17 @@ export function planText({
   const describe = ({ cluster_id, members, client_urls }: typeof source): string =>
     `cluster ${cluster_id}: ${members.join(', ')} (${[...new Set(client_urls)].join(', ')})`;
   const steps = [
-    `  1. Add ${source.virtual_peer_urls.length} virtual members to the source, at ${source.virtual_peer_urls.join(', ')}.`,
-    '     From here on, the source needs etcd-syncer: if the link between them fails, writes stop until it returns.',
-    '  2. Fence the source, and drain its last writes to the standby. Writes pause at both clusters.',
+    `  1. Add ${source.virtual_peer_urls.length} virtual members to the primary, at ${source.virtual_peer_urls.join(', ')}.`,
+    '     From here on, the primary needs etcd-syncer: if the link between them fails, writes stop until it returns.',
+    '  2. Fence the primary, and drain its last writes to the standby. Writes pause at both clusters.',
     '  3. Make the fence permanent. This is the point of no return.',
-    '  4. Promote the standby, and replicate from it to the old source. Writes resume.',
+    '  4. Promote the standby, and replicate from it to the old primary. Writes resume.',
     ...(forwards_writes ? FORWARDING : READ_ONLY),
-    "If etcd-syncer runs at the new source's site and is lost with it, fail over with `etcd-syncer promote --accept-loss --standby-only`.",
+    "If etcd-syncer runs at the new primary's site and is lost with it, fail over with `etcd-syncer promote --accept-loss --standby-only`.",
   ];
   return toText([
     blockers.length === 0 ? 'Ready to switch over.' : 'Not ready to switch over.',
-    `  source   ${describe(source)}`,
+    `  primary  ${describe(source)}`,
     `  standby  ${describe(standby)}`,
     ...(blockers.length === 0 ? steps : blockers.map(text => `  blocker: ${text}`)),
     ...warnings.map(text => `  warning: ${text}`),
@@ -56,14 +56,16 @@ export function endText({ outcome, from, to, seconds, error, plan }: SwitchoverE
   if (outcome === 'completed') {
     const time = seconds === undefined ? '' : ` after ${seconds.toFixed(1)} s`;
     return toText([
-      `Switchover complete${time}: cluster ${to} is the source, and cluster ${from} is its standby.`,
+      `Switchover complete${time}: cluster ${to} is the primary, and cluster ${from} is its standby.`,
       ...restartLines(plan?.restarts),
-      'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.',
       ...initialClusterAdvice(from, plan?.source.initial_cluster),
+      'Leave the configuration file unchanged. To switch back, run `etcd-syncer switchover` again.',
+      '',
+      `Switch clients to the new primary${plan ? `: ${[...new Set(plan.standby.client_urls)].join()}` : '.'}`,
     ]);
   }
   return toText([
-    `Switchover rolled back: cluster ${from} is still the source, and no write was lost.`,
+    `Switchover rolled back: cluster ${from} is still the primary, and no write was lost.`,
     ...(error === undefined ? [] : [`  ${error.code}: ${error.message}`]),
   ]);
 }

@@ -20,7 +20,12 @@ import {
   openTarget,
   verifyTarget,
 } from '../service/target.ts';
-import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
+import {
+  interruptSignal,
+  preferPlainLog,
+  printResult,
+  stderrLogger,
+} from '../terminal/command-io.ts';
 import { confirm } from '../terminal/confirm.ts';
 import { type Followed, followSwitchover } from './follow.ts';
 import { endText, planText, type SwitchoverEnd } from './report.ts';
@@ -60,7 +65,7 @@ type Result = (SwitchoverEnd | { readonly outcome: 'ready' | 'not-ready' }) & {
 
 export function switchoverCommand(parent: Command): void {
   addOptions(parent.command('switchover'), 'switchover')
-    .description('swap the roles of source and standby, and keep replicating (replica mode)')
+    .description('swap the roles of primary and standby, and keep replicating (replica mode)')
     .option('--dry-run', 'check both clusters and print the plan, without changing anything')
     .option('--yes', 'do not ask for confirmation')
     .addOption(
@@ -69,12 +74,13 @@ export function switchoverCommand(parent: Command): void {
     .addOption(
       new Option(
         '--force',
-        'complete a switchover whose source died after it was fenced; every member of the source must be stopped',
+        'complete a switchover whose primary died after it was fenced; every member of the primary must be stopped',
       ).conflicts(['dryRun', 'abort']),
     )
     .option('--json', 'print the result as a JSON object')
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Record<string, unknown> & SwitchoverFlags) => {
+      preferPlainLog(flags);
       const config = configOf(flags);
       const logger = stderrLogger(config);
       const given = givenOptions(flags);
@@ -157,9 +163,9 @@ async function join(
 ): Promise<Result> {
   if (flags.abort === true) await postAndWait(running, SWITCHOVER_PATHS.abort);
   else if (flags.force === true) {
-    if (step !== 'claiming') throw refused('no switchover is waiting for a fenced source');
+    if (step !== 'claiming') throw refused('no switchover is waiting for a fenced primary');
     await confirm(
-      `--force promotes the standby without the source's confirmation. If cluster ${from} is only cut off, it could accept writes too. Are all of its members stopped?`,
+      `--force promotes the standby without the primary's confirmation. If cluster ${from} is only cut off, it could accept writes too. Are all of its members stopped?`,
       flags,
     );
     await postAndWait(running, SWITCHOVER_PATHS.force);

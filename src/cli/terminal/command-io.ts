@@ -4,6 +4,7 @@ import { createLogger, type Logger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
 import { type AdminConfig, openRunning, type RunningSyncer } from '../../server/admin-client.ts';
+import { plainLog } from './plain-log.ts';
 import { sendProgressTo } from './progress.ts';
 import { runnable } from './runnable.ts';
 
@@ -11,14 +12,32 @@ import { runnable } from './runnable.ts';
 
 const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
 
+type LogConfig = Pick<ProgramConfig, 'logLevel' | 'logFormat'>;
+
+let prefersPlainLog = false;
+
+/** For a command that mixes its log with steps and a report: without --json, it logs sentences. */
+export function preferPlainLog({ json }: { readonly json?: boolean }): void {
+  prefersPlainLog = json !== true;
+}
+
+/** A request for JSON or for a debug log keeps the fields. */
+export function hasPlainLog({ logFormat, logLevel }: LogConfig): boolean {
+  return prefersPlainLog && logFormat !== 'json' && !['debug', 'trace'].includes(logLevel);
+}
+
 /**
  * Creates a logger that writes to standard error, leaving standard output for the command's result.
  */
-export function stderrLogger(config: Pick<ProgramConfig, 'logLevel' | 'logFormat'>): Logger {
+export function stderrLogger(config: LogConfig): Logger {
   const logger = createLogger({
     level: config.logLevel,
-    format: config.logFormat,
-    destination: process.stderr,
+    ...(hasPlainLog(config)
+      ? { format: 'json', destination: plainLog(process.stderr) }
+      : {
+          format: config.logFormat ?? (prefersPlainLog ? 'console' : undefined),
+          destination: process.stderr,
+        }),
     rewrite: runnable,
   });
   // Plain lines would defeat a request for JSON or for silence.
@@ -32,7 +51,12 @@ export function printResult(
   object: unknown,
   text: () => string,
 ): void {
-  process.stdout.write(json === true ? `${JSON.stringify(object, null, 2)}\n` : runnable(text()));
+  if (json === true) printJson(object);
+  else process.stdout.write(runnable(text()));
+}
+
+export function printJson(object: unknown): void {
+  process.stdout.write(`${JSON.stringify(object, null, 2)}\n`);
 }
 
 export function printNote(text: string): void {

@@ -15,9 +15,9 @@ export function describeLeases(count: number, outageSeconds: number, config: Con
   const limit = outageSeconds > 0 ? `about ${formatSeconds(outageSeconds)}` : 'its TTL';
   const find = '`etcdctl --endpoints=DESTINATION get KEY --write-out=fields`';
   const revoke = '`etcdctl --endpoints=DESTINATION lease revoke $(printf %x LEASE)`';
-  const expire = `locks that the source's clients hold do not expire at the standby. To end one for the test, read its "Lease" with ${find}, and run ${revoke}`;
+  const expire = `locks that the primary's clients hold do not expire at the standby. To end one for the test, read its "Lease" with ${find}, and run ${revoke}`;
   return [
-    `the standby has ${formatCountOf(count, 'lease')} from the source. Each stays, with its keys, until it ends at the source, or etcd-syncer has been down for ${limit}`,
+    `the standby has ${formatCountOf(count, 'lease')} from the primary. Each stays, with its keys, until it ends at the primary, or etcd-syncer has been down for ${limit}`,
     completeEtcdctl(expire, config, false),
   ];
 }

@@ -29,7 +29,7 @@ export async function warnOfLostLeases(context: Context, standby: LeaseReader): 
   const isReplicated = (key: ByteString): boolean =>
     !key.startsWith(ownPrefix) && destinationPrefixes.some(prefix => key.startsWith(prefix));
   const unknown = (reason: string): string[] => [
-    `could not check which leases have expired at the source (${reason}). ${CONSEQUENCE}`,
+    `could not check which leases have expired at the primary (${reason}). ${CONSEQUENCE}`,
   ];
   if (config.sourceEndpoints.length === 0) return unknown('--source-endpoints is not set');
   try {
@@ -59,6 +59,6 @@ export async function describeLostLeases(
   const count = `${unexamined > 0 ? 'up to ' : ''}${formatCountOf(lost.length + unexamined, 'lease')}`;
   const examples = lost.slice(0, SHOWN_LEASES).map(describeLease).join(', ');
   return [
-    `the source lacks ${count} of the promoted cluster${examples && `, including ${examples}`}. ${CONSEQUENCE}`,
+    `the primary lacks ${count} of the promoted cluster${examples && `, including ${examples}`}. ${CONSEQUENCE}`,
   ];
 }

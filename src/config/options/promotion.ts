@@ -35,14 +35,14 @@ const SWITCH = { ...COMMON, schema: flag, default: false } as const;
 export const PROMOTION_OPTIONS = {
   leaseGrace: {
     ...SECONDS,
-    help: 'extra time that leases get beyond their TTLs, so that clients can reconnect to the destination (default: 0)',
+    help: 'extra time that leases get beyond their TTLs, so that clients can reconnect to the standby (default: 0)',
   },
   leaseGracePrefix: {
     ...COMMON,
     schema: list(text),
     default: [],
     placeholder: '<prefix>',
-    help: 'give --lease-grace only to leases that have a key under one of these prefixes at the destination',
+    help: 'give --lease-grace only to leases that have a key under one of these prefixes at the standby',
   },
   leaseLimit: {
     ...SECONDS,
@@ -66,7 +66,7 @@ export const PROMOTION_OPTIONS = {
     ...COMMON,
     schema: margin.optional(),
     placeholder: '[margin]',
-    help: "raise the destination's revision above the source's by this margin, or refuse to promote; if unset or false, it is raised only if that is quick; replica mode takes it only as a flag, with --standby-only",
+    help: "raise the standby's revision above the primary's by this margin, or refuse to promote; if unset or false, it is raised only if that is quick; replica mode takes it only as a flag, with --standby-only",
     appliesTo: APPLIES.mirror,
   },
   bumpLimit: {
@@ -78,7 +78,7 @@ export const PROMOTION_OPTIONS = {
     ...COMMON,
     schema: program,
     placeholder: '<program>',
-    help: `program that \`promote\` runs first, without a shell or arguments, to keep clients away from the source; it must exit with 0; ${NO_FENCE} = do not fence`,
+    help: `program that \`promote\` runs first, without a shell or arguments, to keep clients away from the primary; it must exit with 0; ${NO_FENCE} = do not fence`,
   },
   destFenceCommand: {
     ...COMMON,

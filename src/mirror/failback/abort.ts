@@ -35,7 +35,7 @@ export async function abortFailback(context: Context): Promise<bigint> {
     throw refusalIn(STATES.replicating, 'failback --abort', { 'either cluster': where });
   }
   if (!(await restore(await reader.client(side), checkpointKey(prefix, permission.clusterId)))) {
-    const names = { 'the old source': `cluster ${old.clusterId.toString(16)}` };
+    const names = { 'the old primary': `cluster ${old.clusterId.toString(16)}` };
     throw refusalIn(STATES['failing-back: seeding'], 'failback --abort', names);
   }
   if (promoted?.clusterId === permission.clusterId) {

@@ -71,32 +71,32 @@ export function describeAuthChanges(
     usersIn(allUsers.filter(name => reviews.get(userSubject(nameText(name))) === reason));
   const lists: readonly (readonly [string, readonly ByteString[]])[] = [
     [
-      'these users are created at the old source, even if they were deleted there',
+      'these users are created at the old primary, even if they were deleted there',
       usersIn(named('user-add')),
     ],
-    ['these users are deleted at the old source', usersIn(named('user-delete'))],
+    ['these users are deleted at the old primary', usersIn(named('user-delete'))],
     [
-      "these users get the promoted cluster's password, even if theirs was changed at the old source",
+      "these users get the promoted cluster's password, even if theirs was changed at the old primary",
       usersIn(named('user-change-password')),
     ],
     [
-      'these users get other roles at the old source',
+      'these users get other roles at the old primary',
       usersIn(named('user-grant-role', 'user-revoke-role')).filter(isOld('users')),
     ],
-    ['these roles are created at the old source', named('role-add')],
-    ['these roles are deleted at the old source', named('role-delete')],
+    ['these roles are created at the old primary', named('role-add')],
+    ['these roles are deleted at the old primary', named('role-delete')],
     [
-      'these roles get other permissions at the old source',
+      'these roles get other permissions at the old primary',
       named('role-grant-permission', 'role-revoke-permission')
         .filter(isOld('roles'))
         .filter(name => name !== 'root'),
     ],
     [
-      'these users also have access to keys that are not replicated, so any new password or deletion at the promoted cluster is held, and must be repeated at the old source',
+      'these users also have access to keys that are not replicated, so any new password or deletion at the promoted cluster is held, and must be repeated at the old primary',
       usersIn(allUsers.filter(name => scope.isShared(name, existing, source))),
     ],
     [
-      'these users have no roles and exist only at the old source, so they are kept and held',
+      'these users have no roles and exist only at the old primary, so they are kept and held',
       reviewed('extra'),
     ],
     [

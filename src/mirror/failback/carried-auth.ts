@@ -52,7 +52,7 @@ export async function readSavedUsers(
     return snapshot.meta.revision === revision ? snapshot.meta.auth.users : undefined;
   } catch (error) {
     const text =
-      "could not read the old source's saved users: assuming that their passwords differ";
+      "could not read the old primary's saved users: assuming that their passwords differ";
     logger.warn({ reason: errorText(error) }, text);
     return undefined;
   }

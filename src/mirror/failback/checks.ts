@@ -35,7 +35,7 @@ export async function checkRoot({ old, promoted }: Pair): Promise<readonly strin
 export async function checkOldSource(pair: Pair): Promise<readonly Finding[]> {
   const { old, promoted, reverse } = pair;
   const { config } = reverse;
-  return await collectFindings('old source', async () => [
+  return await collectFindings('old primary', async () => [
     ...(await checkDisk(config)),
     await checkSaveSpace(config, toNumber((await old.client.status()).dbSize)),
     await checkDestinationHealth(config, old.client, undefined),
@@ -69,6 +69,6 @@ export async function checkLoops({ old, promoted }: Pair): Promise<readonly stri
     .filter(([, checkpoint]) => findLoop([checkpoint], old.clusterId) !== undefined)
     .map(
       ([key]) =>
-        `another pair replicates the old source to the promoted cluster (checkpoint ${JSON.stringify(key)}), and the two would form a loop: promote that pair too. If it no longer runs, delete its checkpoint`,
+        `another pair replicates the old primary to the promoted cluster (checkpoint ${JSON.stringify(key)}), and the two would form a loop: promote that pair too. If it no longer runs, delete its checkpoint`,
     );
 }

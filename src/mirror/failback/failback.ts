@@ -97,7 +97,7 @@ export async function planFailback(
       ...checkpointWarnings(pair),
       ...(await authWarnings(pair)),
       ...others.map(
-        id => `the old source keeps learner ${id.toString(16)}, whose owner is unknown`,
+        id => `the old primary keeps learner ${id.toString(16)}, whose owner is unknown`,
       ),
       ...findings
         .filter(({ state, code }) => state === 'warning' || code === 'DEST_REVISION_LOW')
@@ -143,7 +143,7 @@ async function save(pair: Pair, commonRevision: number, signal: AbortSignal): Pr
   try {
     return await saveOldSource({
       config,
-      from: { client: old.client, name: 'the old source', revision: old.revision },
+      from: { client: old.client, name: 'the old primary', revision: old.revision },
       sizes,
       policy: transferPolicyOf(forward),
       promoted: promoted.client,
@@ -182,7 +182,7 @@ async function permitOverwrite(pair: Pair, savedRevision: number): Promise<void>
   const isAsPlanned =
     answeredBy === old.clusterId && isDeepStrictEqual(checkpoint, checkpointBetween(promoted, old));
   if (isAsPlanned && (await old.client.txn(txn.finish())).succeeded) return;
-  const text = `another etcd-syncer has changed the old source's checkpoint since the plan was made: see \`etcd-syncer failback --dry-run\``;
+  const text = `another etcd-syncer has changed the old primary's checkpoint since the plan was made: see \`etcd-syncer failback --dry-run\``;
   throw new SyncerError('FAILBACK_FAILED', text);
 }
 

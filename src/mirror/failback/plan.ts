@@ -60,7 +60,7 @@ export function findRefusal(
 ): string | undefined {
   const [oldName, newName] = [old, promoted].map(nameOf);
   if (old.clusterId === promoted.clusterId)
-    return `--source-endpoints and --dest-endpoints both reach ${newName}: if the clients' address has moved there, name the old source's own members instead`;
+    return `--source-endpoints and --dest-endpoints both reach ${newName}: if the clients' address has moved there, name the old primary's own members instead`;
   const record = checkpointBetween(old, promoted);
   const filter = filterHash(keyFilterOf(config));
   const isPrimary = old.checkpoints.some(
@@ -77,7 +77,7 @@ export function findRefusal(
   if (isPrimary)
     return `--source-endpoints names ${oldName}, which was promoted last and must not be overwritten: use the options of the etcd-syncer that promoted it, without swapping them`;
   if (record?.opening === undefined)
-    return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. After a manual promotion, or if the old source was rebuilt, see "The old source cannot fail back" in docs/last-resorts.md`;
+    return `${newName} has no record of a promotion from ${oldName}: check --source-endpoints, --dest-endpoints and --checkpoint-prefix, and finish any interrupted \`promote\`. After a manual promotion, or if the old primary was rebuilt, see "The old source cannot fail back" in docs/last-resorts.md`;
   if (!hasSameFilter({ old, promoted }, config, reverse))
     return `${newName} was replicated with another --prefix, --exclude-prefix or --dest-prefix: use the same values, or keys that it never received would be deleted`;
   if (record.skipsAuth === true && config.auth !== 'skip')
@@ -99,13 +99,13 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
     record?.opening?.areLeasesSettled === false &&
       'the promotion has not finished revoking unused leases: after a failback now, those that still have a raised TTL expire only after --lease-ttl-floor',
     !isWholeCopy(record) &&
-      'the standby was promoted with incomplete data: keys that it never received are deleted at the old source, and remain only in the saved snapshot',
+      'the standby was promoted with incomplete data: keys that it never received are deleted at the old primary, and remain only in the saved snapshot',
     record?.keepsForeign === true &&
-      'the promoted cluster was filled with --on-nonempty=merge: the keys of its other writers are copied to the old source too',
+      'the promoted cluster was filled with --on-nonempty=merge: the keys of its other writers are copied to the old primary too',
     ...old.checkpoints
       .filter(each => isActive(each) && each.clusterId !== promoted.clusterId)
       .map(
-        each => `${nameOf(each)} is replicated to the old source: stop that if the keys overlap`,
+        each => `${nameOf(each)} is replicated to the old primary: stop that if the keys overlap`,
       ),
   ].filter(text => text !== false);
 }

@@ -47,7 +47,7 @@ const NO_OVERWRITE = {
 const WRITING: RoleRow = {
   reason: 'the standby is replicating',
   promote: 'promotes the standby once it has every write',
-  [FAIL_OVER]: 'fails over, also if the source is down',
+  [FAIL_OVER]: 'fails over, also if the primary is down',
   'promote --rehearsal': 'begins a rehearsal',
   'check --repair': 'rewrites what differs',
 };
@@ -58,7 +58,7 @@ const REPLICATING: State = {
   'promote --undo': 'reports that the standby is not promoted',
   'promote --confirm-cleanup': 'accepts what a test has left at the standby',
   'promote --confirm-primary': 'records the source as the primary, but refuses the standby',
-  undo: 'takes writes back at the source',
+  undo: 'takes writes back at the primary',
   ...standbyOnly('fails over once every instance has stopped'),
   failback: refuse(
     'FAILBACK_REFUSED',
@@ -66,11 +66,11 @@ const REPLICATING: State = {
   ),
   'failback --abort': refuse(
     'FAILBACK_REFUSED',
-    'no failback is in progress at {either cluster}. To stop one that is still saving the old source, interrupt its command',
+    'no failback is in progress at {either cluster}. To stop one that is still saving the old primary, interrupt its command',
     [],
   ),
-  'bootstrap --from-source': 'writes a snapshot to the destination',
-  resync: 'requests a comparison of all data, if the source has diverged',
+  'bootstrap --from-source': 'writes a snapshot to the standby',
+  resync: 'requests a comparison of all data, if the primary has diverged',
   lift: "prints the commands that raise the standby's revision",
   'auth settle': 'marks a held change as resolved',
   leave: 'removes the learner',
@@ -84,7 +84,7 @@ const incomplete = (reason: string): State => ({
   ...promotions('proceeds only if the copy can be completed'),
   [STANDBY_ONLY]: refuse(
     'PROMOTE_INCONSISTENT',
-    `${reason}. Restore a backup of the source instead, or add --accept-incomplete`,
+    `${reason}. Restore a backup of the primary instead, or add --accept-incomplete`,
     [STANDBY_AS_IT_IS],
   ),
   [STANDBY_AS_IT_IS]: 'promotes the data that it has',
@@ -93,7 +93,7 @@ const incomplete = (reason: string): State => ({
 
 const PROMOTED: State = {
   ...REPLICATING,
-  reason: 'the destination was promoted',
+  reason: 'the standby was promoted',
   instead: ['failback'],
   run: 'waits for a failback, with --after-promote',
   ...promotions('reports that the standby has been promoted'),
@@ -101,7 +101,7 @@ const PROMOTED: State = {
   'promote --confirm-primary': 'records the cluster that it names as the primary',
   undo: 'takes writes back at the promoted cluster',
   ...standbyOnly('reports that the standby has been promoted'),
-  failback: 'makes the old source its standby',
+  failback: 'makes the old primary its standby',
   ...NO_OVERWRITE,
 };
 
@@ -113,8 +113,8 @@ const REHEARSING: State = {
   ...NO_OVERWRITE,
   'auth settle':
     'marks a held change as resolved, although the undo may discard a fix made during the rehearsal',
-  leave: "removes the learner, so a failover will lack the source's later writes",
-  reset: "deletes this instance's copy of the source's writes",
+  leave: "removes the learner, so a failover will lack the primary's later writes",
+  reset: "deletes this instance's copy of the primary's writes",
 };
 
 const FAILING_BACK = {
@@ -130,9 +130,9 @@ export const STATES: Readonly<Record<Stage, State>> = {
     'promote --confirm-cleanup': refuse('DEST_CHECKPOINT_LOST'),
     'promote --confirm-primary': 'records the cluster that it names as the primary',
   },
-  seeding: incomplete('the destination has only part of a snapshot or a large entry, or no data'),
+  seeding: incomplete('the standby has only part of a snapshot or a large entry, or no data'),
   resyncing: {
-    ...incomplete('a resync has rewritten only part of the destination'),
+    ...incomplete('a resync has rewritten only part of the standby'),
     resync: 'reports that it has been requested already',
   },
   superseded: {
@@ -157,7 +157,7 @@ export const STATES: Readonly<Record<Stage, State>> = {
   // An undo changes the stage only with its last step, so until then it is simply repeated.
   'rehearsing: opening': REHEARSING,
   rehearsing: REHEARSING,
-  undoing: incomplete("an undo has replaced only part of the destination's own writes"),
+  undoing: incomplete("an undo has replaced only part of the standby's own writes"),
 
   // These are the stages of the reverse direction's checkpoint, at the old source.
   'failing-back: saved': {
@@ -169,11 +169,11 @@ export const STATES: Readonly<Record<Stage, State>> = {
     'failback --abort': 'keeps that data, so that clients can move here',
   },
   'failing-back: seeding': {
-    ...incomplete('a failback has overwritten only part of the old source'),
+    ...incomplete('a failback has overwritten only part of the old primary'),
     ...FAILING_BACK,
     'failback --abort': refuse(
       'FAILBACK_REFUSED',
-      'it is too late to abort: {the old source} is being overwritten. Its data is in the folder failback-TIME of the data directory',
+      'it is too late to abort: {the old primary} is being overwritten. Its data is in the folder failback-TIME of the data directory',
     ),
   },
 };
@@ -197,9 +197,9 @@ export const PROMOTION_STEPS: StepRows<PromotionStep, Stage> = {
 };
 
 const NOT_WRITING: RoleRow = {
-  reason: 'this instance is not writing to the destination',
-  promote: refuse('PROMOTE_SOURCE_SILENT', 'not connected to the source yet', [FAIL_OVER]),
-  [FAIL_OVER]: 'fails over if the source is down for good',
+  reason: 'this instance is not writing to the standby',
+  promote: refuse('PROMOTE_SOURCE_SILENT', 'not connected to the primary yet', [FAIL_OVER]),
+  [FAIL_OVER]: 'fails over if the primary is down for good',
   'promote --rehearsal': refuse('PROMOTE_INCONSISTENT', 'a rehearsal needs running replication'),
   'check --repair': refuse('REPAIR_NOT_NOW'),
 };
@@ -222,7 +222,7 @@ export const ROLES = {
     ...NOT_WRITING,
     promote: refuse(
       'DEST_UNREACHABLE',
-      'the destination has not accepted a write from this process yet',
+      'the standby has not accepted a write from this process yet',
     ),
   },
   passive: {
@@ -235,7 +235,7 @@ export const ROLES = {
     ...NOT_WRITING,
     reason: 'this instance is passive; {the election is halted}',
     promote: refuse('PROMOTE_STANDBY', undefined, [FAIL_OVER]),
-    [FAIL_OVER]: 'promotes the destination as it is',
+    [FAIL_OVER]: 'promotes the standby as it is',
   },
 } as const satisfies Record<string, RoleRow>;
 

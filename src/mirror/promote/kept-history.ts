@@ -30,6 +30,6 @@ export async function warnIfCompacted(
 ): Promise<string[]> {
   if (!(await isCompacted(client, Buffer.from(config.checkpointPrefix), revision))) return [];
   return [
-    'the standby is compacted beyond revisions that the source has kept, so a watch that resumes from one of those is cancelled despite --skip-compaction: after the switch, restart the clients that report a compacted revision or do not see changes, proxies first',
+    'the standby is compacted beyond revisions that the primary has kept, so a watch that resumes from one of those is cancelled despite --skip-compaction: after the switch, restart the clients that report a compacted revision or do not see changes, proxies first',
   ];
 }

@@ -189,7 +189,7 @@ export class OfflinePipeline implements PromotionPipeline {
   async #catchUpWithDestination(apply: ApplyLoop, checkpoint: Checkpoint): Promise<void> {
     this.#options.logger.warn(
       { checkpoint: checkpoint.index, committed: this.committed },
-      'the destination is ahead of the local data: there is nothing to send',
+      'the standby is ahead of the local data: there is nothing to send',
     );
     if (this.storage.snapshots.find() === undefined) {
       await apply.replayTo(this.committed, checkpoint);

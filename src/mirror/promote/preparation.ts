@@ -84,7 +84,7 @@ export class Preparation {
       // revisions too.
       const isRaised = await revisions.canWriteWithin(missed, EXPLICIT_BUMP_LIMIT_SECONDS);
       this.#readiness.record({ isRaised });
-      const text = 'the source received writes after replication ended';
+      const text = 'the primary received writes after replication ended';
       if (missed > 0) this.#context.logger.warn({ missed, isRaised }, text);
       if (missed > 0 && isRaised) await revisions.raise(target + missed);
       this.#steps.enter('writing keys once more');

@@ -86,6 +86,6 @@ function reportAlreadyPromoted(
 ): void {
   if (isPromoteCommand || !opening.areLeasesSettled) return;
   const at = new Date(opening.atMs).toISOString();
-  const text = `the destination was promoted at ${at}, at entry ${index}: nothing is being replicated`;
+  const text = `the standby was promoted at ${at}, at entry ${index}: nothing is being replicated`;
   errors.report(new SyncerError('DEST_PROMOTED', text));
 }

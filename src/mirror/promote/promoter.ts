@@ -249,7 +249,7 @@ export class Promoter {
         : CONNECT_TIMEOUT_MS.withoutLoss;
     return setTimeout(() => {
       if (this.#waiting === waiting)
-        this.#abortConnect(`could not connect to the source within ${waitMs / 1_000} s`);
+        this.#abortConnect(`could not connect to the primary within ${waitMs / 1_000} s`);
     }, waitMs);
   }
 

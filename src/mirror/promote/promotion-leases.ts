@@ -119,7 +119,7 @@ export class PromotionLeases {
     await this.#restorer.clear();
     // A rehearsing standby may still be promoted with --standby-only.
     if (promotionOf(checkpoint))
-      await retry("delete the source's TTLs", () =>
+      await retry("delete the primary's TTLs", () =>
         deletePages(replication.destination.client, checkpointKey),
       );
   }
@@ -323,7 +323,7 @@ export async function recreateExpiredLeases(
   }
   logger.warn(
     { code: 'DEST_LEASE_LOST', leases: lost.length, keys },
-    'leases had expired at the destination: granted them again, with their keys from the local state',
+    'leases had expired at the standby: granted them again, with their keys from the local state',
   );
 }
 

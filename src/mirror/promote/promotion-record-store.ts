@@ -70,7 +70,7 @@ export class PromotionRecordStore {
     if (checkpoint?.opening === undefined) {
       throw new SyncerError(
         'DEST_CHECKPOINT_LOST',
-        'the promotion record is missing from the destination',
+        'the promotion record is missing from the standby',
       );
     }
     const next = { ...checkpoint, opening: { ...checkpoint.opening, ...change } };

@@ -96,7 +96,7 @@ export class PromotionRevisions {
     } catch (error) {
       const { code, message } = toSyncerError(error);
       if (bumpMargin !== undefined || code !== 'DEST_PERMISSION') throw error;
-      logger.warn({ code, reason: message }, "leaving the destination's revision unchanged");
+      logger.warn({ code, reason: message }, "leaving the standby's revision unchanged");
       return undefined;
     }
   }

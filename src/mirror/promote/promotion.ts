@@ -283,7 +283,7 @@ export class MirrorPromotion {
     if (confirmed.index < found.index) {
       this.#context.logger.warn(
         { state: confirmed.index, checkpoint: found.index },
-        'the local state is behind the destination: leases that it does not know are left to expire',
+        'the local state is behind the standby: leases that it does not know are left to expire',
       );
     }
     if (found.opening?.areLeasesSettled === false)
@@ -304,7 +304,7 @@ export class MirrorPromotion {
     const { config } = this.#context;
     const promoted = promotionOf(this.#recorded);
     if (promoted?.openMs === undefined)
-      throw new SyncerError('INTERNAL', 'the destination is not open to clients yet');
+      throw new SyncerError('INTERNAL', 'the standby is not open to clients yet');
     if (!promoted.areLeasesSettled) {
       this.#steps.enter('settling leases');
       const scope = this.#leaseScope(this.#recorded);
@@ -439,7 +439,7 @@ export class MirrorPromotion {
     this.#recorded = writer.checkpoint;
     this.#readiness.record({ isRaised: bumpTo !== undefined, recordedHighestRevision: highest });
     this.#context.logger.warn(
-      { ...position, revision, highest_revision: highest },
+      { step: this.#steps.current, ...position, revision, highest_revision: highest },
       request.rehearsal
         ? 'the destination is promoted for a rehearsal'
         : 'the destination is promoted: replication has ended',
@@ -505,11 +505,11 @@ export class MirrorPromotion {
       this.#openedMs = openedMs;
       return updated;
     };
-    this.#recorded = await this.#retry('open the destination to clients', open, signal);
+    this.#recorded = await this.#retry('open the standby to clients', open, signal);
     await this.#announce(client, this.#recorded, signal);
     this.#seconds = Math.round(performance.now() - this.#startedMs) / 1_000;
     const next = rehearsal ? 'start the clients of the rehearsal' : 'switch clients to it now';
-    const result = { seconds: this.#seconds, complete: isComplete };
+    const result = { step: this.#steps.current, seconds: this.#seconds, complete: isComplete };
     logger.warn(result, `the destination is ready: ${next}`);
     await leases.clear();
   }

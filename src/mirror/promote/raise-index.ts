@@ -66,7 +66,7 @@ export async function raiseIndex(
     signal.throwIfAborted();
     context.logger.warn(
       { reason: errorText(error) },
-      "could not prepare the standby for the source's tokens",
+      "could not prepare the standby for the primary's tokens",
     );
     return { kind: 'simple' };
   }

@@ -185,7 +185,7 @@ export class PromotionReadiness {
     } catch (error) {
       const { code, message } = toSyncerError(error);
       if (!isSourceFailure(code)) throw error;
-      logger.warn({ code, reason: message }, 'promoting without a response from the source');
+      logger.warn({ code, reason: message }, 'promoting without a response from the primary');
       return undefined;
     }
   }
@@ -318,7 +318,7 @@ export class PromotionReadiness {
     const read = () => findAlarm(client, this.#context.config.checkpointPrefix);
     const alarm = await (request.dryRun
       ? read()
-      : retry("read the destination's alarms", read, signal));
+      : retry("read the standby's alarms", read, signal));
     if (alarm !== undefined) this.record({ alarm });
     return alarm !== undefined;
   }
@@ -350,7 +350,7 @@ export class PromotionReadiness {
     const { retry } = this.#options;
     const prefix = utf8ToByteString(config.checkpointPrefix);
     const query = (): ReturnType<typeof readHeader> => readHeader(client, prefix);
-    const { revision } = await retry("read the destination's revision", query, signal);
+    const { revision } = await retry("read the standby's revision", query, signal);
     this.record({ destinationRevision: revision });
   }
 }

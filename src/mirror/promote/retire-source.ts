@@ -64,5 +64,5 @@ async function receiveAll(replication: PromotionPipeline, signal: AbortSignal): 
 
 /** Takes the place of the result of `startRetiring` in a rehearsal. */
 export async function keepLearner(): Promise<Retired> {
-  return { text: 'keeps following the source', missed: undefined, lost: undefined };
+  return { text: 'keeps following the primary', missed: undefined, lost: undefined };
 }

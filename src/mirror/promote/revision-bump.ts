@@ -79,7 +79,7 @@ export class RevisionBump {
       request,
       () => done < count && performance.now() - startedMs < MEASURE_MS,
       async () => {
-        await retry("measure the destination's write rate", () => client.txn(request));
+        await retry("measure the standby's write rate", () => client.txn(request));
         done += 1;
       },
     );
@@ -151,7 +151,7 @@ export class RevisionBump {
     );
     const found = kvs?.[0];
     if (found === undefined) {
-      throw new SyncerError('DEST_CHECKPOINT_LOST', 'the destination has no checkpoint');
+      throw new SyncerError('DEST_CHECKPOINT_LOST', 'the standby has no checkpoint');
     }
     const writer = new Writer(256);
     writeCreateCompare(writer, checkpointKey, toNumber(found.create_revision));

@@ -190,7 +190,7 @@ export function revisionWarnings(
   const compaction = request.bumpMargin === undefined ? uncompacted : [];
   if (work.revisions + work.keys === 0 && facts.mayCompact === false) return compaction;
   const time = work.rates === undefined ? 'a moment' : `about ${Math.ceil(secondsFor(work))} s`;
-  const text = `to avoid reusing source revisions, ${describeWork(work)} before clients can switch, which takes ${time}`;
+  const text = `to avoid reusing the primary's revisions, ${describeWork(work)} before clients can switch, which takes ${time}`;
   return [{ text }, ...partition, ...compaction];
 }
 
@@ -198,9 +198,7 @@ function describeWork(work: RevisionWork): string {
   const revisions = `${formatCountOf(work.revisions, 'revision')} will be written`;
   const keys = formatCountOf(work.keys, 'key');
   if (work.revisions > 0) return work.keys > 0 ? `${revisions} and ${keys} rewritten` : revisions;
-  return work.keys > 0
-    ? `${keys} will be rewritten`
-    : "the destination's history will be compacted";
+  return work.keys > 0 ? `${keys} will be rewritten` : "the standby's history will be compacted";
 }
 
 function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIssue[] {
@@ -215,8 +213,8 @@ function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIs
   if (work === undefined || !isNeeded(work)) return [];
   const problem =
     work.keys === 0
-      ? "the destination's history has revisions that the source may also have assigned, so watches from an old revision will not be rejected"
-      : `up to ${formatCountOf(work.keys, 'key')} may have the revision of an older version at the source, so a compare on \`mod_revision\` may accept stale data`;
+      ? "the standby's history has revisions that the primary may also have assigned, so watches from an old revision will not be rejected"
+      : `up to ${formatCountOf(work.keys, 'key')} may have the revision of an older version at the primary, so a compare on \`mod_revision\` may accept stale data`;
   return [{ code: 'DEST_REVISION_LOW', text: `${problem}. What to do: ${action}` }];
 }
 
@@ -247,7 +245,7 @@ function partitionWarnings(facts: PromotionFacts, reached: number): PromotionIss
   // The promotion's own duration may use up the fixed margin.
   const isOvertaken = isSlow && reached <= estimate - MIN_UNSEEN_REVISIONS;
   if (reached === 0 || !(wasShort || isOvertaken)) return [];
-  const text = `if the source kept serving clients, it may have reached about revision ${formatCount(estimate)}, and the destination ${facts.endedAt === undefined ? 'will be' : 'is'} at ${formatCount(reached)}: in that case, ${RESTART_ADVICE}`;
+  const text = `if the primary kept serving clients, it may have reached about revision ${formatCount(estimate)}, and the standby ${facts.endedAt === undefined ? 'will be' : 'is'} at ${formatCount(reached)}: in that case, ${RESTART_ADVICE}`;
   return [{ code: 'DEST_REVISION_LOW', text }];
 }
 

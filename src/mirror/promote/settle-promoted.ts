@@ -59,7 +59,7 @@ export async function settlePromoted(options: SettlePromotedOptions): Promise<Op
   const openMs = options.openedMs ?? (await recoverOpenTime(options));
   if (openMs === undefined) {
     logger.warn(
-      'cannot determine when the destination opened to clients: abandoned leases are left to expire',
+      'cannot determine when the standby opened to clients: abandoned leases are left to expire',
     );
   }
   const leases = openMs === undefined ? [] : [...options.leases()];
@@ -155,7 +155,7 @@ async function recoverOpenTime(options: SettlePromotedOptions): Promise<number |
   const { client, promoted, retry, signal } = options;
   const { witness } = promoted;
   if (witness === undefined) return undefined;
-  return await retry('determine when the destination opened to clients', () =>
+  return await retry('determine when the standby opened to clients', () =>
     witnessGrantedAtMs(client, witness, now, signal),
   );
 }

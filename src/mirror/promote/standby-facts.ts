@@ -32,7 +32,7 @@ export async function requireCheckpoint(
   const { checkpoint, answeredBy } = await readCheckpoint(client, key);
   if (checkpoint === undefined) {
     refuseReplacedDestination(client, answeredBy);
-    const text = 'the destination has no checkpoint of this source';
+    const text = 'the standby has no checkpoint of this primary';
     throw new SyncerError('DEST_CHECKPOINT_LOST', text);
   }
   return checkpoint;
@@ -81,6 +81,6 @@ export async function findAlarm(
   } catch (error) {
     const { code, message } = toSyncerError(error);
     if (code !== 'DEST_NOSPACE' && code !== 'DEST_CORRUPT') throw error;
-    return { code, text: `the destination rejects writes: ${message.trim()}` };
+    return { code, text: `the standby rejects writes: ${message.trim()}` };
   }
 }

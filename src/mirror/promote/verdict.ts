@@ -5,11 +5,12 @@ import { quote } from '../../etcd/wire/describe.ts';
 import { findOptionBlockers } from '../../server/promotion/option-blockers.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
-import type {
-  PromotionFacts,
-  PromotionIssue,
-  PromotionRequest,
-  PromotionVerdict,
+import {
+  type PromotionFacts,
+  type PromotionIssue,
+  type PromotionRequest,
+  type PromotionVerdict,
+  UNSENT_WRITES,
 } from '../../server/promotion/types.ts';
 import { compareRevisions } from '../guards/revisions.ts';
 import { lockWarnings } from './lock-keys.ts';
@@ -86,7 +87,7 @@ export function findFailoverBlocker(
   if (facts.isConsistent || facts.canFinishUndo) return undefined;
   return {
     code: 'PROMOTE_INCONSISTENT',
-    text: 'the destination does not match any single revision of the source: it has received no data yet, or only part of a snapshot or a large entry',
+    text: 'the standby does not match any single revision of the primary: it has received no data yet, or only part of a snapshot or a large entry',
   };
 }
 
@@ -101,30 +102,33 @@ function findBlockers(facts: PromotionFacts, request: PromotionRequest): Promoti
   // Nothing else is assessed after an alarm was found.
   if (facts.alarm !== undefined) return found;
   if (facts.diverged !== undefined && !request.acceptLoss) {
-    const text = `${facts.diverged}: the source's history has diverged from the destination's. --accept-loss promotes the data from before the divergence`;
+    const text = `${facts.diverged}: the primary's history has diverged from the standby's. --accept-loss promotes the data from before the divergence`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });
   } else if (!isSourceAnswering && !request.acceptLoss) {
     found.push(
       facts.noLearnerReason ?? {
         code: 'PROMOTE_SOURCE_SILENT',
-        text: 'the source did not report its position; if it is down for good, use --accept-loss',
+        text: 'the primary did not report its position; if it is down for good, use --accept-loss',
       },
     );
   }
   if (isSourceAnswering && missingEntries(facts) > 0 && !request.acceptLoss) {
     found.push({
       code: 'PROMOTE_BEHIND',
-      text: `${formatEntries(missingEntries(facts))} that the source has committed did not arrive: see the recent errors in \`etcd-syncer status\` for the cause`,
+      text: `${formatEntries(missingEntries(facts))} that the primary has committed did not arrive: see the recent errors in \`etcd-syncer status\` for the cause`,
     });
   }
   if (lateWrites > 0 && !request.acceptLoss) {
     found.push({
       code: 'PROMOTE_SOURCE_WRITTEN',
-      text: `the source is still receiving writes (${describeWrites(facts)}): stop its clients first`,
+      text: `the primary is still receiving writes (${describeWrites(facts)}): stop its clients first`,
     });
   }
   if (request.rehearsal && !isSourceAnswering)
-    found.push({ code: 'PROMOTE_SOURCE_SILENT', text: 'a rehearsal needs a source that responds' });
+    found.push({
+      code: 'PROMOTE_SOURCE_SILENT',
+      text: 'a rehearsal needs a primary that responds',
+    });
   if (request.rehearsal && facts.mayCompact === false) {
     const text =
       'ending a rehearsal saves a snapshot of the standby, which needs the root role for --dest-user';
@@ -160,13 +164,13 @@ function startWarnings(facts: PromotionFacts): PromotionIssue[] {
   if (isInRehearsal)
     return [
       {
-        text: "a failover first saves and discards the rehearsal's writes, and applies the source's since then. Stop the test's clients first, or they will write to the new primary",
+        text: "a failover first saves and discards the rehearsal's writes, and applies the primary's since then. Stop the test's clients first, or they will write to the new primary",
       },
     ];
   if (isWriting || !isSourceAnswering) return [];
   return [
     {
-      text: 'replication is not running: the promotion will first connect to the source and catch up',
+      text: 'replication is not running: the promotion will first connect to the primary and catch up',
     },
   ];
 }
@@ -179,7 +183,7 @@ function lossWarnings(
   if (!acceptLoss) return [];
   const found: PromotionIssue[] = [];
   if (facts.diverged !== undefined) {
-    const text = `the source's history has diverged (${facts.diverged}): the destination has the earlier history up to source revision ${facts.revision}, and none of the writes since`;
+    const text = `the primary's history has diverged (${facts.diverged}): the standby has the earlier history up to source revision ${facts.revision}, and none of the writes since`;
     found.push({ code: 'SOURCE_HISTORY_DIVERGED', text });
   } else if (!isSourceAnswering && facts.lost !== 0) {
     // A process that only finds the promotion's record has not looked the time up.
@@ -188,16 +192,18 @@ function lossWarnings(
     const since =
       msSinceCaughtUp === undefined
         ? unknown
-        : `; replication was last known to be caught up ${Math.round(msSinceCaughtUp / 1_000)} s ago`;
-    found.push({ text: `any writes that the source acknowledged but never sent are lost${since}` });
+        : `; replication was last known to be caught up ${Math.round(msSinceCaughtUp / 1_000)} s ${endedAt === undefined ? 'ago' : 'before the promotion'}`;
+    found.push({ text: `${UNSENT_WRITES}${since}` });
   }
   if (missingEntries(facts) > 0) {
     found.push({
-      text: `${formatEntries(missingEntries(facts))} that the source has committed never arrived: those writes are lost`,
+      text: `${formatEntries(missingEntries(facts))} that the primary has committed never arrived: those writes are lost`,
     });
   }
   if (lateWrites > 0) {
-    found.push({ text: 'the source is still receiving writes: later writes will be lost' });
+    found.push({
+      text: 'the primary was still receiving writes: those after the end of replication are lost',
+    });
   }
   if (skipCompaction && found.length > 0 && facts.hasRevisions !== false)
     found.push({ text: MAY_KEEP_LOST_WRITES });
@@ -216,7 +222,7 @@ function lossWarnings(
 
 function missedWriteWarnings({ missed = 0, lost = missed }: PromotionFacts): PromotionIssue[] {
   if (lost === 0) return [];
-  const text = `the source accepted ${lost} more writes after replication ended, which the destination does not have (the count may include expired leases)`;
+  const text = `the primary accepted ${lost} more writes after replication ended, which the standby does not have (the count may include expired leases)`;
   return [{ text }];
 }
 
@@ -225,7 +231,7 @@ function changedKeyWarnings(
   { dryRun }: PromotionRequest,
 ): PromotionIssue[] {
   if (changedKeys === undefined) return [];
-  const advice = ': `etcd-syncer check --repair` restores them if the source responds';
+  const advice = ': `etcd-syncer check --repair` restores them if the primary responds';
   return [{ code: 'CHECK_DIFFERENT', text: changedKeys + (dryRun ? advice : '') }];
 }
 
@@ -249,7 +255,7 @@ function raisedTtlWarnings(
   request: PromotionRequest,
 ): PromotionIssue[] {
   if (count === 0) return [];
-  const raised = `${formatCountOf(count, 'lease')} ${count === 1 ? 'has' : 'have'} a longer TTL at the destination than at the source (--lease-ttl-floor)`;
+  const raised = `${formatCountOf(count, 'lease')} ${count === 1 ? 'has' : 'have'} a longer TTL at the standby than at the primary (--lease-ttl-floor)`;
   const consequence =
     "an owner's failure is detected that much later, so have clients take new leases, or restart them";
   if (endedAt !== undefined) return [{ text: `${raised}: ${consequence}` }];
@@ -260,7 +266,7 @@ function raisedTtlWarnings(
         text: `${raised}, and --lease-limit=0 leaves ${count === 1 ? 'it' : 'them'} unchanged: ${consequence}`,
       },
     ];
-  const restoring = `${raised}: ${count === 1 ? 'its source TTL' : 'their source TTLs'} will be restored before clients can switch`;
+  const restoring = `${raised}: ${count === 1 ? 'its original TTL' : 'their original TTLs'} will be restored before clients can switch`;
   if (rates === undefined) {
     return [{ text: `${restoring}, for as many as fit into ${leaseLimit} s (--lease-limit)` }];
   }
@@ -277,7 +283,7 @@ function skippedTtlWarnings(
   { leaseLimit }: PromotionRequest,
 ): PromotionIssue[] {
   if (count === 0 || leaseLimit === 0) return [];
-  const text = `the measured time leaves out restoring the source's TTL of ${formatCountOf(count, 'lease')}, for which a real failover takes up to ${leaseLimit} s (--lease-limit): \`etcd-syncer promote --dry-run\` estimates it outside a rehearsal`;
+  const text = `the measured time leaves out restoring the primary's TTL of ${formatCountOf(count, 'lease')}, for which a real failover takes up to ${leaseLimit} s (--lease-limit): \`etcd-syncer promote --dry-run\` estimates it outside a rehearsal`;
   return [{ text }];
 }
 

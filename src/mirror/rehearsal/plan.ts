@@ -42,7 +42,7 @@ import { cleanupOfRehearsal, takeBack } from './take-back.ts';
 
 const SAMPLE_MS = 1_000;
 const RESTART_WATCHERS =
-  "a watcher that returns to the source, as those behind a gateway do, resumes at the standby's revision, and silently misses changes: restart those after the undo, proxies first";
+  "a watcher that returns to the primary, as those behind a gateway do, resumes at the standby's revision, and silently misses changes: restart those after the undo, proxies first";
 
 export interface MirrorUndo {
   readonly plan: UndoPlan;
@@ -84,7 +84,7 @@ export async function planUndo(
     (error: unknown) => {
       signal.throwIfAborted();
       blockers.push(
-        `the source cannot take over again: ${errorText(error)}${isRehearsal ? waysOut(standby, error) : ''}`,
+        `the primary cannot take over again: ${errorText(error)}${isRehearsal ? waysOut(standby, error) : ''}`,
       );
       return undefined;
     },
@@ -139,7 +139,7 @@ function waysOut(standby: PromotedStandby, error: unknown): string {
   if (code === 'SOURCE_UNREACHABLE') return `. If it is down for good, ${failOver}`;
   if (code !== 'SOURCE_HISTORY_DIVERGED' && code !== 'SOURCE_CLUSTER_MISMATCH') return '';
   const join = standby.context.config.source === 'raft' ? ' --join' : '';
-  return `. To keep the data from before that, ${failOver}. To keep the source's present data instead, stop every instance, delete the standby's key ${JSON.stringify(keyOf(standby))}, run \`etcd-syncer reset\` for each instance, and then \`etcd-syncer run${join} --on-nonempty=prune\``;
+  return `. To keep the data from before that, ${failOver}. To keep the primary's present data instead, stop every instance, delete the standby's key ${JSON.stringify(keyOf(standby))}, run \`etcd-syncer reset\` for each instance, and then \`etcd-syncer run${join} --on-nonempty=prune\``;
 }
 
 /** The comparison after an undo sets passwords again, since a client may have changed them. */
@@ -204,7 +204,7 @@ async function findOwn(
   if (own !== undefined && another === undefined)
     return own.opening === undefined ? undefined : (own as OpenedCheckpoint);
   if (own === undefined) refuseReplacedDestination(client, clusterId);
-  const text = `the destination has ${own ? 'several checkpoints' : 'no readable checkpoint'} for these options: pass the --config and --data-dir of \`run\`, and finish any \`promote --standby-only\``;
+  const text = `the standby has ${own ? 'several checkpoints' : 'no readable checkpoint'} for these options: pass the --config and --data-dir of \`run\`, and finish any \`promote --standby-only\``;
   throw new SyncerError('DEST_CHECKPOINT_LOST', text);
 }
 

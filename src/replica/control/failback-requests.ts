@@ -13,7 +13,7 @@ import { describeCluster, describeNextStandby } from '../records/switchover-reco
 import type { Controller, Planner } from './controller.ts';
 
 const LIFTS_FENCE =
-  'an interrupted switchover has left virtual members in the old source. It gets a leader for a moment, and any writes in that moment are saved with the others';
+  'an interrupted switchover has left virtual members in the old primary. It gets a leader for a moment, and any writes in that moment are saved with the others';
 
 /** Handles the requests of `etcd-syncer failback`. */
 export class FailbackRequests implements FailbackApi {
@@ -55,7 +55,7 @@ export class FailbackRequests implements FailbackApi {
         const { clusterId } = plan.source;
         if (clusterId !== overwrite)
           throw failbackRefused(
-            `the old source is cluster ${formatId(clusterId)}, not ${formatId(overwrite)}`,
+            `the old primary is cluster ${formatId(clusterId)}, not ${formatId(overwrite)}`,
           );
         if (blockers.length > 0) throw failbackRefused(blockers.join('; '));
         const failback = { plan, commonRevision, startedMs: Date.now(), step: 'adopting' } as const;

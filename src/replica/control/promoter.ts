@@ -188,7 +188,7 @@ function causeOf(last: RecordedError | undefined): string {
 }
 
 function notConnected(cause: string): SyncerError {
-  const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the source is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/promotion.md`;
+  const text = `could not open a session with the standby within ${SESSION_WAIT_MS / 1_000} s${cause}. If the standby is down, start it and try again. If the primary is dead and this data directory has never replicated, see "Without etcd-syncer" in docs/promotion.md`;
   return new SyncerError('PROMOTE_INCONSISTENT', text);
 }
 
@@ -196,7 +196,7 @@ function rejectMirrorOptions({ check, bumpMargin }: PromotionRequest): void {
   const reasons = [
     check && '--check is not supported with --mode=replica: run `etcd-syncer check` first instead',
     bumpMargin !== undefined &&
-      "--bump-revision is not supported with --mode=replica, except with --standby-only: omit it, because the service computes a failover's skip from the source's write rate, and --dry-run shows the result",
+      "--bump-revision is not supported with --mode=replica, except with --standby-only: omit it, because the service computes a failover's skip from the primary's write rate, and --dry-run shows the result",
   ].filter(reason => reason !== false);
   if (reasons.length > 0) throw new SyncerError('CONFIG_INVALID', reasons.join('; '));
 }

@@ -57,7 +57,7 @@ export class SwitchoverRequests implements SwitchoverApi {
       const { clusterId } = plan.source;
       if (clusterId !== from)
         throw switchoverRefused(
-          `the source is cluster ${formatId(clusterId)}, not ${formatId(from)}`,
+          `the primary is cluster ${formatId(clusterId)}, not ${formatId(from)}`,
         );
       if (blockers.length > 0) throw switchoverRefused(blockers.join('; '));
       await this.#context.config.dataDir.removeDirectionsExcept(store.record.count);

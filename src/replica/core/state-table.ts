@@ -62,20 +62,20 @@ const ACTIVE: State = {
   reason: 'the standby is replicating',
   run: 'continues to replicate',
   promote: 'promotes the standby once it has every write',
-  [FAIL_OVER]: 'fails over, also if the source is down',
+  [FAIL_OVER]: 'fails over, also if the primary is down',
   'promote --rehearsal': 'begins a rehearsal',
   'promote --undo': 'reports that the standby is not promoted',
   'promote --confirm-cleanup':
     "ends a rehearsal's hold on writes, if this instance leads the standby",
   'promote --confirm-primary': 'records the source as the primary, but refuses the standby',
-  undo: 'takes writes back at the source',
-  release: 'finds nothing to release at the source, and refuses the standby',
+  undo: 'takes writes back at the primary',
+  release: 'finds nothing to release at the primary, and refuses the standby',
   ...standbyOnly('fails over once every instance has stopped'),
   switchover: 'swaps the roles of the clusters',
   'switchover --abort': refuse('SWITCHOVER_REFUSED', 'no switchover is in progress', []),
   'switchover --force': refuse(
     'SWITCHOVER_REFUSED',
-    'no switchover is waiting for a fenced source',
+    'no switchover is waiting for a fenced primary',
     [],
   ),
   failback: 'reports that the standby is not promoted',
@@ -113,7 +113,7 @@ const PROMOTING: State = {
   [FAIL_OVER]: 'follows it to its end',
   'promote --undo': refuse('PROMOTE_UNDER_WAY'),
   'leave --release-standby': 'reports that the standby is being promoted',
-  undo: 'takes writes back at the source or, once replication has ended for good, at the standby',
+  undo: 'takes writes back at the primary or, once replication has ended for good, at the standby',
 };
 
 const PROMOTION_RUNNING: State = { ...PROMOTING, failback: refuse('FAILBACK_REFUSED') };
@@ -130,7 +130,7 @@ const PROMOTED: State = {
   undo: 'takes writes back at the promoted cluster',
   release: 'finds nothing to release',
   ...standbyOnly('reports that the standby has been promoted'),
-  failback: 'makes the old source its standby',
+  failback: 'makes the old primary its standby',
 };
 
 const REHEARSING: State = {
@@ -141,8 +141,8 @@ const REHEARSING: State = {
   switchover: refuse('SWITCHOVER_REFUSED'),
   failback: refuse('FAILBACK_REFUSED'),
   ...dismantling('PROMOTE_UNDER_WAY', 'promote --undo'),
-  leave: "removes the learner, so a failover will lack the source's later writes",
-  reset: "deletes this instance's copy of the source's writes",
+  leave: "removes the learner, so a failover will lack the primary's later writes",
+  reset: "deletes this instance's copy of the primary's writes",
 };
 
 const UNDOING: State = {
@@ -158,7 +158,7 @@ const UNDOING: State = {
   release: 'frees a standby that is not seeded yet, without promoting it',
   [STANDBY_ONLY]: refuse(
     'PROMOTE_INCONSISTENT',
-    "an undo has not replaced the standby's own writes by the source's yet. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
+    "an undo has not replaced the standby's own writes by the primary's yet. Promote with etcd-syncer's data directory instead, or add --accept-incomplete",
     [STANDBY_AS_IT_IS],
   ),
   [STANDBY_AS_IT_IS]: 'rolls the undo back, and promotes the standby with its own writes',
@@ -177,7 +177,7 @@ const SWITCHING: State = {
   'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY', undefined, []),
   'promote --confirm-primary': CONFIRMS_WRITABLE,
   undo: UNDOING.undo,
-  release: 'makes the source writable again',
+  release: 'makes the primary writable again',
   failback: refuse('SWITCHOVER_UNDER_WAY'),
   ...dismantling('SWITCHOVER_UNDER_WAY'),
 };
@@ -203,7 +203,7 @@ const FAILING_BACK: State = {
   'failback --abort': 'rolls it back',
   'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY', undefined, []),
   'promote --confirm-primary': CONFIRMS_WRITABLE,
-  release: 'frees an old source that is not seeded yet, unless it can reach the promoted cluster',
+  release: 'frees an old primary that is not seeded yet, unless it can reach the promoted cluster',
   ...dismantling('FAILBACK_UNDER_WAY'),
 };
 
@@ -214,7 +214,7 @@ export const STATES: Readonly<Record<StateName, State>> = {
   passive: CONNECTING,
   claiming: CONNECTING,
   halted: CONNECTING,
-  offline: { ...CONNECTING, reason: 'the source is unreachable', instead: [FAIL_OVER] },
+  offline: { ...CONNECTING, reason: 'the primary is unreachable', instead: [FAIL_OVER] },
   paused: {
     ...CONNECTING,
     reason:
@@ -258,9 +258,9 @@ export const STATES: Readonly<Record<StateName, State>> = {
   'undoing: seeding': {
     ...UNDOING,
     [FAIL_OVER]: 'finishes the undo, and fails over',
-    [STANDBY_ONLY]: "fails over if a member has installed the source's snapshot",
+    [STANDBY_ONLY]: "fails over if a member has installed the primary's snapshot",
     [STANDBY_AS_IT_IS]:
-      "fails over with the source's snapshot, or else with the standby's own writes",
+      "fails over with the primary's snapshot, or else with the standby's own writes",
   },
 
   'switching: planning': {
@@ -273,8 +273,8 @@ export const STATES: Readonly<Record<StateName, State>> = {
   'switching: claiming': {
     ...SWITCHING_FOR_GOOD,
     instead: ['switchover --force'],
-    'switchover --force': 'finishes it if the source is dead',
-    release: 'makes the source writable again, unless the claim is committed',
+    'switchover --force': 'finishes it if the primary is dead',
+    release: 'makes the primary writable again, unless the claim is committed',
   },
   'switching: promoting': SWITCHING_FOR_GOOD,
   // A rollback may wait for a dead source, and must not prevent a failover.
@@ -299,10 +299,10 @@ export const STATES: Readonly<Record<StateName, State>> = {
   'failing-back: seeding': {
     ...FAILING_BACK,
     instead: [],
-    ...standbyOnly('promotes the old source if a member has installed the snapshot'),
+    ...standbyOnly('promotes the old primary if a member has installed the snapshot'),
     'failback --abort': refuse(
       'FAILBACK_REFUSED',
-      'the old source has been saved, and is being overwritten, so the failback has to finish',
+      'the old primary has been saved, and is being overwritten, so the failback has to finish',
     ),
   },
 };
@@ -358,13 +358,13 @@ export const CONDITIONS = {
     'switchover --force': refuse('SWITCHOVER_REFUSED'),
   },
   'a failover has suspended a rollback': {
-    reason: 'the standby has been promoted, and a switchover has left the source without a leader',
+    reason: 'the standby has been promoted, and a switchover has left the old primary without a leader',
     instead: ['failback'],
     'promote --rehearsal': NO_REHEARSAL,
     'promote --undo': refuse('SWITCHOVER_UNDER_WAY'),
     switchover: refuse('SWITCHOVER_REFUSED'),
     failback: PROMOTED.failback,
     'promote --confirm-cleanup': refuse('PROMOTE_UNDER_WAY'),
-    release: 'makes the source writable again, unless it can reach the promoted cluster',
+    release: 'makes the old primary writable again, unless it can reach the promoted cluster',
   },
 } as const satisfies Record<string, Row>;

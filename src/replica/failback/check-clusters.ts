@@ -18,12 +18,12 @@ import { endsInSkippedRevisions } from './correct-watchers.ts';
 import { type PromotedState, readPromoted, seedingProblems } from './promoted.ts';
 import { findV2Keys, V2_KEYS_FILE } from './v2-keys.ts';
 
-const UNCHECKED = "the old source's client ports can be checked only once it has a leader";
+const UNCHECKED = "the old primary's client ports can be checked only once it has a leader";
 
-const ERASES_V2_KEYS = `the old source has keys in the v2 API, which were not replicated and will be erased. They are saved in ${V2_KEYS_FILE}, except for hidden keys, whose names begin with "_"`;
+const ERASES_V2_KEYS = `the old primary has keys in the v2 API, which were not replicated and will be erased. They are saved in ${V2_KEYS_FILE}, except for hidden keys, whose names begin with "_"`;
 
 const CORRECTS_WATCHERS =
-  'the promotion used --skip-compaction, so the failback may also write to the promoted cluster: keys that changed only at the old source get a new revision there, with the same value and lease. The report says if that lets readers stay';
+  'the promotion used --skip-compaction, so the failback may also write to the promoted cluster: keys that changed only at the old primary get a new revision there, with the same value and lease. The report says if that lets readers stay';
 
 interface CheckOptions {
   readonly plan: SwitchoverPlan;
@@ -85,7 +85,7 @@ export async function checkClusters(
     if (versions.length > 0) requireCompatibleVersions([promoted.version], versions);
     const hasAuth = async (): Promise<boolean> => (await client.authStatus())?.enabled === true;
     const tooOld = await findSeedingProblem(versions, hasAuth);
-    if (tooOld !== undefined) blockers.push(`at the old source, ${tooOld}`);
+    if (tooOld !== undefined) blockers.push(`at the old primary, ${tooOld}`);
     const needs = {
       clusterId: plan.standby.clusterId,
       commonRevision,
@@ -93,7 +93,7 @@ export async function checkClusters(
       unsavedBytes: highest('databaseBytes'),
     };
     blockers.push(...(await seedingProblems(promoted, needs)));
-  }, 'the promoted cluster cannot become the source: ');
+  }, 'the promoted cluster cannot become the primary: ');
   if (failure !== undefined) blockers.push(failure);
   const readiness = describeProblems([
     // A source needs only one usable client port.
@@ -156,9 +156,9 @@ function inspectSource(
 
 function savingProblem({ name, applyFailure, accessFailure }: MemberReport): string[] {
   if (applyFailure !== undefined)
-    return [`member ${name} of the old source must be running and have a leader: ${applyFailure}`];
+    return [`member ${name} of the old primary must be running and have a leader: ${applyFailure}`];
   if (accessFailure === undefined) return [];
   return [
-    `saving the old source's data needs root access to the client port of ${name}: ${accessFailure}`,
+    `saving the old primary's data needs root access to the client port of ${name}: ${accessFailure}`,
   ];
 }

@@ -71,7 +71,7 @@ export async function guardPromotedData(
       ? 'To overwrite it anyway, repeat the command with --common-revision=0'
       : adviseConfirmation({ ...promotion, primary: clusterId });
   throw failbackRefused(
-    `${objection.reason}. The old source may have the only good copy. ${remedy}`,
+    `${objection.reason}. The old primary may have the only good copy. ${remedy}`,
   );
 }
 
@@ -83,7 +83,7 @@ export async function requireConfirmedId(
   signal: AbortSignal,
 ): Promise<void> {
   const change = describeNewId('promoted cluster', ids.former, ids.primary);
-  if (ids.primary === ids.standby) throw failbackRefused(`${change}, the old source`);
+  if (ids.primary === ids.standby) throw failbackRefused(`${change}, the old primary`);
   const read = (client: EtcdClient) => readClusterView(client, context.config.checkpointPrefix);
   const view = await readAtAnyMember(context, ports, read, signal).catch((error: unknown) => {
     throw failbackRefused(`${change}, which cannot be read: ${errorText(error)}`);

@@ -27,7 +27,7 @@ export class OldSource extends RunningCluster {
   /** @param http for the old source's peer ports, like `tls` */
   constructor(context: RunContext, plan: SwitchoverPlan, http: PeerHttp, tls: TlsSource) {
     const { source: cluster, termLimit } = plan;
-    super('the old source', context, { cluster, termLimit, http, peerTls: tls, isSource: true });
+    super('the old primary', context, { cluster, termLimit, http, peerTls: tls, isSource: true });
     this.#context = context;
     this.#plan = plan;
     this.#http = http;
@@ -50,7 +50,7 @@ export class OldSource extends RunningCluster {
     const [http, tls] = [this.#http, this.#tls];
     await this.addVirtualMembers(signal);
     await this.within(
-      () => "the old source to remove etcd-syncer's learner",
+      () => "the old primary to remove etcd-syncer's learner",
       signal,
       until => this.#replaceLearner(until),
     );
@@ -63,7 +63,7 @@ export class OldSource extends RunningCluster {
       http,
       tls,
     });
-    this.waitingFor = () => "the old source's members to connect to the virtual members";
+    this.waitingFor = () => "the old primary's members to connect to the virtual members";
     await fencer.connect(TIMEOUT_MS, signal).finally(() => fencer.stop());
     const options = { members: cluster.real, http, peerTls: tls, isSource: true };
     await this.logIn(() => MemberClients.open(this.#context, options), signal);

@@ -103,7 +103,7 @@ export async function planFailback(
     return await findCluster({ http, source: client, sourcePeers: config.sourcePeers });
   };
   const source = await survey(
-    'old source',
+    'old primary',
     recorded.source,
     sourcePeers.http,
     findSource,
@@ -278,7 +278,7 @@ function membershipProblems(
     plan.source.virtual.some(member => member.id === id);
   return [
     source.members.some(member => isVirtual(member) && !isPlanned(member)) &&
-      'the old source already has virtual members: check that no other etcd-syncer is using it',
+      'the old primary already has virtual members: check that no other etcd-syncer is using it',
     standby.members.some(isVirtual) &&
       'the promoted cluster still has virtual members: run `etcd-syncer promote` again',
   ];
@@ -290,7 +290,7 @@ function revisionProblems(
 ): readonly (string | false)[] {
   return [
     (given ?? stored) === undefined &&
-      'this data directory lacks the last revision that the standby received: under --ha, run this command on another instance. Otherwise pass --common-revision with the `revision` from the report of `promote`, or with 0 to list every change that the old source still has',
+      'this data directory lacks the last revision that the standby received: under --ha, run this command on another instance. Otherwise pass --common-revision with the `revision` from the report of `promote`, or with 0 to list every change that the old primary still has',
     given !== undefined &&
       stored !== undefined &&
       given > stored &&

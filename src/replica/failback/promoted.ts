@@ -55,8 +55,8 @@ export async function seedingProblems(
   const shortage = await diskSpaceShortage(needs.dir, needs.unsavedBytes + 2 * databaseBytes);
   return [
     revision < needs.commonRevision &&
-      `the promoted cluster is at revision ${revision}, below the common revision ${needs.commonRevision}, so it has lost data and the old source may have the only copy: to overwrite the old source anyway, pass the last revision that both still share as --common-revision`,
+      `the promoted cluster is at revision ${revision}, below the common revision ${needs.commonRevision}, so it has lost data and the old primary may have the only copy: to overwrite the old primary anyway, pass the last revision that both still share as --common-revision`,
     shortage !== undefined &&
-      `the data directory has no room for the old source's data plus twice the promoted cluster's database (${shortage}): free up space or enlarge the disk`,
+      `the data directory has no room for the old primary's data plus twice the promoted cluster's database (${shortage}): free up space or enlarge the disk`,
   ].filter(problem => problem !== false);
 }

@@ -142,7 +142,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
   }
 
   get #source(): OldSource {
-    return required(this.#opened, 'the connection to the old source').source;
+    return required(this.#opened, 'the connection to the old primary').source;
   }
 
   /** A resumed failback may be of any age. The guard needs a leader, which only adopting may restore. */
@@ -162,7 +162,7 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
     const knownTerm = store.record.pending ? undefined : termBefore(plan.termLimit);
     const target = { plan, nextConfig: store.after(plan).config, knownTerm };
     await this.#verify(
-      'the old source and the promoted cluster to show which is the primary',
+      'the old primary and the promoted cluster to show which is the primary',
       until,
       signal => guardFailback(store.current, { ...target, signal }),
     );
@@ -213,12 +213,12 @@ export class FailbackSteps implements ReportedOperation<FailbackStep> {
 
   async #seed(): Promise<undefined> {
     await this.close();
-    this.waitingFor = () => "a majority of the old source's members to install a snapshot";
+    this.waitingFor = () => "a majority of the old primary's members to install a snapshot";
     await this.#host.dispatch({ kind: 'failback-reversed' });
     // ../seeding/snapshot-supply.ts deletes the file.
     const { standbySaved } = this.#host.store.current.config.dataDir;
     while ((await standbySaved.read()) !== undefined) await pause(POLL_MS, this.#options.halt);
-    this.waitingFor = () => "the old source's members to load their snapshot";
+    this.waitingFor = () => "the old primary's members to load their snapshot";
     this.warning = await awaitSeeded(
       this.#host.store.current,
       this.plan.source,

@@ -72,7 +72,7 @@ export class Drain {
     const first = await this.#askSource(signal);
     this.#isSourceReachable = first !== undefined;
     if (first === undefined && !acceptLoss) {
-      const text = 'the source did not respond with its commit index';
+      const text = 'the primary did not respond with its commit index';
       throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
     }
     this.#options.enter('draining');
@@ -98,7 +98,7 @@ export class Drain {
     if (second === undefined || last === undefined) {
       // The source may have acknowledged more writes since its first response.
       this.#isSourceReachable = false;
-      const text = 'the source stopped responding while its commit index was being read';
+      const text = 'the primary stopped responding while its commit index was being read';
       if (!acceptLoss)
         throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
       await this.#drainOffline(signal);
@@ -121,7 +121,7 @@ export class Drain {
       const index = await standby.readIndex(SOURCE_TIMEOUT_MS, signal);
       this.#isSourceReachable = index !== undefined;
       if (index !== undefined) return index;
-      throw new SyncerError('PROMOTE_SOURCE_SILENT', 'a rehearsal needs a source that responds');
+      throw new SyncerError('PROMOTE_SOURCE_SILENT', 'a rehearsal needs a primary that responds');
     };
     try {
       await askSource();
@@ -151,7 +151,7 @@ export class Drain {
   #requireQuorum(): void {
     if (this.#options.standby.hasQuorum) return;
     const text = this.#isSourceReachable
-      ? "the source is running, but most of the standby's members are not connected: start them, and keep the clients at the source"
+      ? "the primary is running, but most of the standby's members are not connected: start them, and keep the clients at the primary"
       : FAILOVER_BLOCKERS.noQuorum;
     throw this.#options.recordBlocker(new SyncerError('PROMOTE_INCONSISTENT', text));
   }
@@ -192,7 +192,7 @@ export class Drain {
     this.#hasDirectWrites = this.#options.request.acceptLoss;
     if (this.#hasDirectWrites) return;
     const last = describeWrite(await this.#options.standby.lastDirectWrite());
-    const text = `the source is still receiving writes (${writes}, last: ${last}): stop its clients first, or move them to the standby`;
+    const text = `the primary is still receiving writes (${writes}, last: ${last}): stop its clients first, or move them to the standby`;
     throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_WRITTEN', text));
   }
 
@@ -264,7 +264,7 @@ export class Drain {
       standby.hasQuorum && standby.confirmed < index
         ? `${standby.confirmed} ${standby.snapshotBytes}`
         : undefined;
-    const text = `the standby members did not catch up with source index ${index}, and made no progress for ${STALLED_MS / 1_000} s`;
+    const text = `the standby members did not catch up with the primary's index ${index}, and made no progress for ${STALLED_MS / 1_000} s`;
     const stall = new SyncerError('PROMOTE_INCONSISTENT', text);
     const wait = async (until: AbortSignal): Promise<void> => {
       while (

@@ -10,8 +10,8 @@ const STANDBY_ONLY = '`etcd-syncer promote --accept-loss --standby-only`';
 export const FAILOVER_BLOCKERS = {
   noQuorum:
     "most of the standby's members are not connected, so a failover cannot complete until they are started",
-  unseeded: 'the source was lost while the standby was waiting for a snapshot of it',
-  lacksSnapshot: `the standby's quorum depends on a member that needs a snapshot of the source. Start the members that are down, or stop every instance and run ${STANDBY_ONLY}`,
+  unseeded: 'the primary was lost while the standby was waiting for a snapshot of it',
+  lacksSnapshot: `the standby's quorum depends on a member that needs a snapshot of the primary. Start the members that are down, or stop every instance and run ${STANDBY_ONLY}`,
   noLeader: `the standby cannot elect a leader. Start any member or instance that is down, or stop every instance and run ${STANDBY_ONLY}`,
   incompleteLog: `the data directory is missing entries that the standby may have: stop etcd-syncer, and run ${STANDBY_ONLY}`,
 } as const;
@@ -41,5 +41,5 @@ export function describeFailoverBlocker(facts: Facts): string | undefined {
   if (blocker === undefined) return undefined;
   if (blocker === 'noQuorum') return "most of the standby's members are not connected";
   if (blocker === 'incompleteLog') return 'this instance lacks entries that the standby may have';
-  return 'the standby is waiting for a snapshot of the source';
+  return 'the standby is waiting for a snapshot of the primary';
 }

@@ -201,11 +201,11 @@ export class ReplicaPromotion implements Promotion {
     const mayLose = !(rehearsal || (this.#drain.isSourceReachable && !this.#drain.hasDirectWrites));
     const texts = [
       this.#drain.hasDirectWrites &&
-        'the source is still receiving writes, which will not be replicated',
+        'the primary was still receiving writes: those after the end of replication are lost',
       (this.#missedWrites ?? 0) > 0 &&
-        `the source accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby, so restart the clients that have seen their revisions`,
+        `the primary accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby, so restart the clients that have seen their revisions`,
       excess > 0 &&
-        `only ${formatCount(skipped)} revisions ${dryRun ? 'would be' : 'were'} skipped, but the source may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
+        `only ${formatCount(skipped)} revisions ${dryRun ? 'would be' : 'were'} skipped, but the primary may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
       dryRun &&
         jump > 0 &&
         `${formatCount(skipped)} revisions would be skipped with a snapshot. ${COST_OF_JUMP}`,
@@ -382,11 +382,11 @@ export class ReplicaPromotion implements Promotion {
     try {
       this.#standbyRevision = await standby.standbyRevision();
       if (this.#standbyRevision >= expected) return;
-      problem = `the standby is at revision ${this.#standbyRevision} instead of ${expected}, probably because of a CORRUPT alarm from the source (\`etcdctl alarm list\`)`;
+      problem = `the standby is at revision ${this.#standbyRevision} instead of ${expected}, probably because of a CORRUPT alarm from the primary (\`etcdctl alarm list\`)`;
     } catch (error) {
       problem = `could not verify that revisions were skipped (${errorText(error)})`;
     }
-    const text = `${problem}: the standby may reuse revisions of the source, so restart all clients that cache revisions`;
+    const text = `${problem}: the standby may reuse revisions of the primary, so restart all clients that cache revisions`;
     logger.warn(text);
     this.#extraWarnings.push(text);
   }
@@ -399,7 +399,7 @@ export class ReplicaPromotion implements Promotion {
     if (this.#skipPlan?.excess || skipped <= 0) return;
     const issued = Math.ceil((await standby.lostRevisions()) / RATE_MARGIN);
     if (issued <= skipped) return;
-    const text = `${formatCount(skipped)} revisions were skipped, but the source may have issued ${formatCount(issued)} by the end of the promotion: unless it was down or fenced, restart all clients that cache revisions`;
+    const text = `${formatCount(skipped)} revisions were skipped, but the primary may have issued ${formatCount(issued)} by the end of the promotion: unless it was down or fenced, restart all clients that cache revisions`;
     logger.warn(text);
     this.#extraWarnings.push(text);
   }
@@ -451,11 +451,11 @@ export class ReplicaPromotion implements Promotion {
   async #removeLearner(timeoutMs: number, until: AbortSignal): Promise<string> {
     const { standby, logger } = this.#options;
     try {
-      if (await standby.removeLearner(timeoutMs, until)) return 'removed from the source';
+      if (await standby.removeLearner(timeoutMs, until)) return 'removed from the primary';
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'could not record that the promotion is complete');
     }
-    return 'removal not confirmed: the service repeats it when the source returns, or run `etcd-syncer leave`';
+    return 'removal not confirmed: the service repeats it when the primary returns, or run `etcd-syncer leave`';
   }
 
   #recordBlocker(error: SyncerError): SyncerError {

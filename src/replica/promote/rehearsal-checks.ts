@@ -52,7 +52,7 @@ export async function checkRehearsal(context: Context, session: ReplicaSession):
 export function requireNoForwarding({ forwarder }: ReplicaSession): void {
   const agoMs = performance.now() - forwarder.lastUsedMs;
   if (agoMs >= RECENT_WRITE_MS) return;
-  const text = `a client wrote through the standby ${Math.round(agoMs / 1_000)} s ago, and a rehearsal would discard its writes: move it to the source, and try again ${RECENT_WRITE_MS / 1_000} s later`;
+  const text = `a client wrote through the standby ${Math.round(agoMs / 1_000)} s ago, and a rehearsal would discard its writes: move it to the primary, and try again ${RECENT_WRITE_MS / 1_000} s later`;
   throw new SyncerError('PROMOTE_SOURCE_WRITTEN', text);
 }
 

@@ -7,9 +7,9 @@ import type { PromotionRequest } from '../../server/promotion/types.ts';
 const AFFECTED_WATCHERS =
   'a watcher that has started or received a change while the standby was writable';
 
-export const RESTART_AFTER_UNDO = `open watches continue after the undo unless they require a leader, but ${AFFECTED_WATCHERS} is ahead of the source, and silently misses changes: restart those afterwards, proxies first`;
+export const RESTART_AFTER_UNDO = `open watches continue after the undo unless they require a leader, but ${AFFECTED_WATCHERS} is ahead of the primary, and silently misses changes: restart those afterwards, proxies first`;
 
-export const RESTART_AFTER_FAILOVER = `${AFFECTED_WATCHERS} keeps the test's writes, and misses the source's from that time: restart those, proxies first`;
+export const RESTART_AFTER_FAILOVER = `${AFFECTED_WATCHERS} keeps the test's writes, and misses the primary's from that time: restart those, proxies first`;
 
 /** Says what a rehearsal and its undo do to the standby's watchers. */
 export function describeRehearsedWatches({ skipCompaction }: PromotionRequest): readonly string[] {

@@ -27,7 +27,7 @@ export function assessSourceUse({ write, streams, forwardsWrites, acceptLoss, no
   const warnings: string[] = [];
   const agoMs = nowMs - (write?.atMs ?? Number.NEGATIVE_INFINITY);
   if (agoMs < RECENT_WRITE_MS) {
-    const text = `a client wrote directly to the source ${Math.round(agoMs / 1_000)} s ago (${describeWrite(write)})`;
+    const text = `a client wrote directly to the primary ${Math.round(agoMs / 1_000)} s ago (${describeWrite(write)})`;
     const next = acceptLoss
       ? 'or its later writes will be lost'
       : `and try again ${RECENT_WRITE_MS / 1_000} s after its last write`;
@@ -38,16 +38,16 @@ export function assessSourceUse({ write, streams, forwardsWrites, acceptLoss, no
   }
   if (streams.isPartial) {
     warnings.push(
-      'could not read /metrics from a source member, so its open client streams are unknown: stop the source after the promotion',
+      'could not read /metrics from a member of the primary, so its open client streams are unknown: stop the primary after the promotion',
     );
   }
   if (streams.keepalives > 0) {
     reasons.push(
-      `clients are still renewing leases at the source (open keepalive streams: ${streams.keepalives}), so a lock could end up with two holders: close their connections`,
+      `clients are still renewing leases at the primary (open keepalive streams: ${streams.keepalives}), so a lock could end up with two holders: close their connections`,
     );
   } else if (streams.watches > 0) {
     warnings.push(
-      `clients are still watching the source (open streams: ${streams.watches}) and will miss all later changes: close their connections, or stop the source`,
+      `clients are still watching the primary (open streams: ${streams.watches}) and will miss all later changes: close their connections, or stop the primary`,
     );
   }
   return { reasons, warnings };

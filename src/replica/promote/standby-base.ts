@@ -30,7 +30,7 @@ export async function saveFirstBase(
     (await saveFromAny(context, session, members, signal));
   if (reason === undefined) return [];
   signal.throwIfAborted();
-  const text = `no member of the standby could supply a snapshot (${reason}), so the source has to send one`;
+  const text = `no member of the standby could supply a snapshot (${reason}), so the primary has to send one`;
   context.logger.warn(text);
   await seeder.save();
   return [text];
@@ -89,7 +89,7 @@ async function saveFrom(
     const base = await relabel(snapshot, sourceIdentityOf(snapshot, session), signal);
     // A difference that was known earlier has refused the rehearsal.
     if (session.readiness.hasDifference)
-      throw new SyncerError('STANDBY_DIFFERS', "its data differs from the source's");
+      throw new SyncerError('STANDBY_DIFFERS', "its data differs from the primary's");
     return base;
   };
   using ports = new ClientPorts(context, clientPorts);

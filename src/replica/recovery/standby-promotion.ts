@@ -69,7 +69,7 @@ const IF_REVERSED =
 const FINISHED_OTHER =
   'an earlier run did most of this promotion, and its warnings are not known here: if in doubt, restart all clients that cache revisions';
 const OWN_WRITES =
-  "the standby holds a rehearsal's writes, or those of a promotion that was being undone, and lacks the source's since then";
+  "the standby holds a rehearsal's writes, or those of a promotion that was being undone, and lacks the primary's since then";
 
 interface StandbyOnlyOptions {
   /** The source, if a rehearsal's test has erased every record of it. */
@@ -391,7 +391,7 @@ export class ReplicaStandbyPromotion {
     if (!this.#hasBegun)
       await deferToOwnService(this.#context.config.dataDir, survey.ports.clusterId, signal);
     this.#hasOwnData = true;
-    this.#warnings.add(`${OWN_WRITES}: restart all clients that cache the source's revisions`);
+    this.#warnings.add(`${OWN_WRITES}: restart all clients that cache the primary's revisions`);
     const silent = real.filter(member => !responding.includes(member));
     if (remaining.length > real.length && silent.length > 0)
       this.#warnings.add(
@@ -425,7 +425,7 @@ export class ReplicaStandbyPromotion {
   #requireNamedSource(): void {
     const { clusterId = this.#source } = this.#options;
     if (this.#source === 0n || this.#source === clusterId) return;
-    const text = `the standby's source is cluster ${formatId(this.#source)}: leave out --cluster-id`;
+    const text = `the standby's primary is cluster ${formatId(this.#source)}: leave out --cluster-id`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
 
@@ -466,8 +466,8 @@ export class ReplicaStandbyPromotion {
   #describeSkip(): readonly string[] {
     if (this.#skip === undefined || this.#step === 'refused') return [];
     const { revisions, hasSnapshot } = this.#skip;
-    const text = `the standby cannot tell how far behind it was, or whether the source still runs. ${formatCount(revisions)} revisions are skipped${hasSnapshot ? ' with a snapshot' : ''} (--bump-revision): if the source may have issued more, restart all clients that cache revisions`;
-    const cost = `the skip needs a snapshot. ${COST_OF_JUMP}: if the source stopped when replication did, pass --bump-revision=100000 instead`;
+    const text = `the standby cannot tell how far behind it was, or whether the primary still runs. ${formatCount(revisions)} revisions are skipped${hasSnapshot ? ' with a snapshot' : ''} (--bump-revision): if the primary may have issued more, restart all clients that cache revisions`;
+    const cost = `the skip needs a snapshot. ${COST_OF_JUMP}: if the primary stopped when replication did, pass --bump-revision=100000 instead`;
     return hasSnapshot && this.#request.dryRun ? [text, cost] : [text];
   }
 

@@ -86,7 +86,7 @@ export async function planUndo(context: Context, request: UndoRequest): Promise<
   let standby: CheckedUndo = { adoption: interrupted, blockers: [], warnings: [] };
   const problems = await Promise.all([
     !isFailover &&
-      problemOf(() => proveSource(context, request), 'the source cannot take over again: '),
+      problemOf(() => proveSource(context, request), 'the primary cannot take over again: '),
     !interrupted &&
       problemOf(async () => {
         standby = await inspectStandby(context, request);
@@ -210,7 +210,7 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
       ...(undoes === 'promotion' ? await warnOfLostLeases(context, client) : []),
       promotion.keepsHistory
         ? RESTART_AFTER_UNDO
-        : "the standby returns to the source's revisions: restart any client that has used it",
+        : "the standby returns to the primary's revisions: restart any client that has used it",
     ],
   };
 }
@@ -266,7 +266,7 @@ async function listStandby(
     clusterId !== standby &&
       `it was cluster ${formatId(standby)}, but its URLs now lead to cluster ${formatId(clusterId)}. If a test has restored a backup there, erase the members, start them with their original --initial-cluster and --initial-cluster-token, and add --cluster-id=${formatId(standby)}`,
     members.some(isVirtual) &&
-      `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, restart this one with an empty --data-dir and --standby-peers=${urls.join(',')} or, if the source is lost, fail over with --standby-only and those peers`,
+      `it has virtual members, so another instance has undone the promotion, or its disks were restored. Start that instance. If there is none, restart this one with an empty --data-dir and --standby-peers=${urls.join(',')} or, if the primary is lost, fail over with --standby-only and those peers`,
   ].find(Boolean);
   if (problem) throw new SyncerError('ADOPTION_REFUSED', problem);
   return members;

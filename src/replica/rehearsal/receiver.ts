@@ -62,7 +62,7 @@ export class Receiver {
   /** Rejects unless the leader answers the learner, which a restored source does not have. */
   async verifyHistory(): Promise<void> {
     if ((await this.#current?.link.readIndex(VERIFY_MS, this.#options.signal)) === undefined)
-      throw new Error("the source's leader does not answer the learner");
+      throw new Error("the primary's leader does not answer the learner");
   }
 
   get status(): Status['source'] | undefined {

@@ -127,6 +127,6 @@ function requireCertificateFor(
   const isCovered = ({ protocol, hostname }: URL): boolean =>
     protocol === 'http:' || isValidForHost(subjectAltName, hostname.replace(/^\[|\]$/g, ''));
   if (peerUrls.some(url => isCovered(new URL(url)))) return;
-  const text = `the peer certificate for the next source must also name the host of ${peerUrls.join(', ')} (${certificateDescription})`;
+  const text = `the peer certificate for the next primary must also name the host of ${peerUrls.join(', ')} (${certificateDescription})`;
   throw new SyncerError('TLS_NAME', text);
 }

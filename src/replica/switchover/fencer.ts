@@ -97,10 +97,10 @@ export class Fencer {
     await this.#changed.until(isDecided, { signal, timeoutMs });
     if (machine.end !== undefined) return machine.end;
     if (machine.isOvertaken)
-      throw failure('the source began an election while it was being fenced');
+      throw failure('the primary began an election while it was being fenced');
     if (machine.isTooEarly) return undefined;
     throw failure(
-      `${this.#namesOf(machine.unconfirmed)} did not confirm the end of the source's log`,
+      `${this.#namesOf(machine.unconfirmed)} did not confirm the end of the primary's log`,
     );
   }
 

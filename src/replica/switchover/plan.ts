@@ -33,7 +33,7 @@ import { learnerPortProblem, virtualPortProblem } from './connections.ts';
 
 const READ_INDEX_TIMEOUT_MS = 5_000;
 const V2_KEYS_STAY =
-  'the source has keys in the v2 API, which the standby lacks. As a standby, it loses them with its next snapshot: save them first';
+  'the primary has keys in the v2 API, which the standby lacks. As a standby, it loses them with its next snapshot: save them first';
 
 export interface CheckedPlan {
   readonly plan: SwitchoverPlan;
@@ -69,7 +69,7 @@ export async function planSwitchover(
   const listProblem = isSourceLive && (await problemOf(() => session.changes.settle()));
   const [source, standby] = await Promise.all([
     surveyMembers(
-      'source',
+      'primary',
       sourcePeers.http,
       session.link.members.filter(({ isLearner }) => !isLearner),
     ),
@@ -80,7 +80,7 @@ export async function planSwitchover(
   const problems = [
     risk?.isBlocker && risk.text,
     !isSourceLive &&
-      'the source has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
+      'the primary has no leader: if it is down, use `etcd-syncer promote --accept-loss`',
     ...source.problems,
     ...standby.problems,
     listProblem,
@@ -90,7 +90,7 @@ export async function planSwitchover(
     await problemOf(() => requireDistinctIdSuffixes(plan.standby, plan.source.real)),
     await problemOf(
       () => readFromSource(contextOf(configAfter(plan), logger)),
-      "the standby's client port is needed once it is the source (set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key): ",
+      "the standby's client port is needed once it is the primary (set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key): ",
     ),
   ];
   const blockers = problems.filter(problem => typeof problem === 'string');
@@ -241,7 +241,7 @@ function replicationProblems(session: ReplicaSession): readonly (string | false)
     !(isFollowedByAll && session.isCaughtUp) &&
       'not every member of the standby has caught up: see `etcd-syncer status`',
     minors.size > 1 &&
-      `the members run etcd ${[...minors].sort().join(' and ')}, and a standby cannot be older than its source: finish the upgrade first`,
+      `the members run etcd ${[...minors].sort().join(' and ')}, and a standby cannot be older than its primary: finish the upgrade first`,
   ];
 }
 
@@ -275,18 +275,18 @@ export function planProblems(
     // An instance that does not respond may have the missing URLs.
     instances.problems.length === 0 &&
       urls.length < needed &&
-      `the source has ${source.real.length} voting members, so it needs ${needed} virtual members: widen --virtual-member-ports or set ${flagPrefix}-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
+      `the primary has ${source.real.length} voting members, so it needs ${needed} virtual members: widen --virtual-member-ports or set ${flagPrefix}-listen-peer-urls to ${needed} free ports${instanceCount > 1 ? ' over all instances' : ''}, and restart etcd-syncer`,
     instanceCount > 1 &&
       !hasEachItsOwn &&
       `every instance needs virtual members of its own: give each one different ${flagPrefix}-listen-peer-urls or ${flagPrefix}-advertise-peer-urls`,
     instanceCount > needed &&
-      `the source gets ${needed} virtual members, which is too few for ${instanceCount} instances`,
+      `the primary gets ${needed} virtual members, which is too few for ${instanceCount} instances`,
     urls.some(isWildcard) &&
-      `the source cannot connect to a wildcard address: set ${flagPrefix}-advertise-peer-urls`,
+      `the primary cannot connect to a wildcard address: set ${flagPrefix}-advertise-peer-urls`,
     urls.some(url => hasUrl(taken, url)) &&
-      `a member of the source already has one of the URLs for the virtual members: choose other ${flagPrefix}-listen-peer-urls`,
+      `a member of the primary already has one of the URLs for the virtual members: choose other ${flagPrefix}-listen-peer-urls`,
     otherLearner !== undefined &&
-      `the source has another learner, ${otherLearner.id.toString(16)}, which a standby cannot have: promote or remove it`,
+      `the primary has another learner, ${otherLearner.id.toString(16)}, which a standby cannot have: promote or remove it`,
     ...real
       .filter(member => !hasPublished(member))
       .map(

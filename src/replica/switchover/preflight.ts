@@ -21,15 +21,15 @@ export function checkSwitchoverOptions(
   const needed = voters + 1;
   // Under --ha, only `switchover --dry-run` sees the URLs of all instances.
   if (!config.ha && new Set(urls).size < needed) {
-    const text = `the source has ${voters} voting members, so a switchover needs ${needed} different URLs, not ${new Set(urls).size}`;
+    const text = `the primary has ${voters} voting members, so a switchover needs ${needed} different URLs, not ${new Set(urls).size}`;
     return warning(CHECK, 'SWITCHOVER_PORTS', text);
   }
   if (urls.some(isWildcard)) {
-    const text = `the source cannot connect to a wildcard address: set ${flagPrefix}-advertise-peer-urls`;
+    const text = `the primary cannot connect to a wildcard address: set ${flagPrefix}-advertise-peer-urls`;
     return warning(CHECK, 'SWITCHOVER_PORTS', text);
   }
   return ok(
     CHECK,
-    `during a switchover, the source must reach ${urls.slice(0, needed).join(', ')}`,
+    `during a switchover, the primary must reach ${urls.slice(0, needed).join(', ')}`,
   );
 }

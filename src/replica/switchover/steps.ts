@@ -156,16 +156,16 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   async #adopt(signal: AbortSignal): Promise<void> {
     this.#checkedIndex = this.#session.link.node.commit;
     await this.#host.sessionIn('current')?.promotable.prepareAnnouncement();
-    this.waitingFor = () => `the source to add the virtual members: ${this.#adopter.summary}`;
+    this.waitingFor = () => `the primary to add the virtual members: ${this.#adopter.summary}`;
     await this.#adopter.adopt(withTimeout(signal, ADOPT_TIMEOUT_MS)).catch(error => {
       throw error instanceof SyncerError || signal.aborted ? error : this.#timeout();
     });
-    this.waitingFor = () => "the source's members to connect to the virtual members";
+    this.waitingFor = () => "the primary's members to connect to the virtual members";
     await this.#fencer.connect(ADOPT_TIMEOUT_MS, signal);
     this.#nextSource = await openNextSource(this.#next, this.plan.standby, signal);
     // Clients will wait for whatever the standby still lacks at the fence.
     const { link, log, node } = this.#session;
-    this.waitingFor = () => "the source's commit index";
+    this.waitingFor = () => "the primary's commit index";
     const index = await link.readIndex(ADOPT_TIMEOUT_MS, signal);
     if (index === undefined) throw this.#timeout();
     const last = Math.max(index, log.lastIndex);
@@ -200,7 +200,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
       this.#context.logger.info(
         "the source's last entries were not sent everywhere; repeating the fence",
       );
-      this.waitingFor = () => "the source's members to receive its last entries";
+      this.waitingFor = () => "the primary's members to receive its last entries";
       this.#adopter.isSilent = false;
       this.#fencer.lift();
       while ((log.termAt(link.node.commit) ?? 0) <= term) {
@@ -230,7 +230,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
    */
   async #claim(cut: Cut): Promise<'refused' | undefined> {
     const { signal } = this.#options;
-    this.waitingFor = () => "a majority of the source's members to commit the fence";
+    this.waitingFor = () => "a majority of the primary's members to commit the fence";
     this.#adopter.stop();
     // The claim removes the learner from the source, and the next learner needs its port.
     this.#hasLeftSource = true;
@@ -307,7 +307,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     }
     // The claim has stopped the first adopter.
     const adopter = this.#hasLeftSource ? this.#newAdopter() : this.#adopter;
-    this.waitingFor = () => `the source to remove the virtual members: ${adopter.summary}`;
+    this.waitingFor = () => `the primary to remove the virtual members: ${adopter.summary}`;
     adopter.isSilent = false;
     this.#fencer.lift();
     this.#fencer.releaseProposals(({ from, entries }) => {
@@ -384,7 +384,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     const { plan, signal } = this.#options;
     if (log.lastIndex < cut.source.index) {
       const text =
-        "the switchover is unfinished, and this data directory lacks the source's last entries: start the instance that began it";
+        "the switchover is unfinished, and this data directory lacks the primary's last entries: start the instance that began it";
       throw new SyncerError('SWITCHOVER_UNDER_WAY', text);
     }
     node.holdWrites();
@@ -431,7 +431,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     while (this.#checkedIndex < last) {
       const entries = await this.#session.log.read(this.#checkedIndex + 1, last, READ_BYTES);
       if (entries.some(entry => isForeignChange(entry, virtual)))
-        throw new SyncerError('SWITCHOVER_FAILED', "the source's members have changed");
+        throw new SyncerError('SWITCHOVER_FAILED', "the primary's members have changed");
       this.#checkedIndex += entries.length;
     }
   }

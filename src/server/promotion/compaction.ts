@@ -29,7 +29,7 @@ export function compactionWarnings(facts: CompactionFacts): readonly string[] {
   // The source has managed without compaction, or the standby has a compactor of its own.
   if (isReplicated ? isCompacted === false : isCompacted === true) return [];
   const cause = isReplicated
-    ? "the source's compactions no longer reach a promoted standby"
+    ? "the primary's compactions no longer reach a promoted standby"
     : 'no compaction has been seen at the standby';
   return [
     `${cause}, so its database may grow until it rejects writes: make sure that all its members have --auto-compaction-retention, or that a client compacts it`,

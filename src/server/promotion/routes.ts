@@ -80,7 +80,7 @@ async function readBody(request: IncomingMessage): Promise<Body> {
 function requireFenced({ fenced, dry_run, rehearsal }: Body, stored: PromotionOptions): void {
   if (fenced || dry_run || rehearsal || !isFence(stored.fence_command)) return;
   const text =
-    'the configuration has a fence command, which only the promote command runs: use that, or fence the source yourself and send "fenced": true';
+    'the configuration has a fence command, which only the promote command runs: use that, or fence the primary yourself and send "fenced": true';
   throw new SyncerError('PROMOTE_FENCE_FAILED', text);
 }
 

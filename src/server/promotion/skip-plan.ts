@@ -152,7 +152,7 @@ export function maxWrittenBump({ skipCompaction }: SkipOptions): number {
 
 /** etcd checks every watch against the last compaction when it installs a snapshot. */
 export const CANCELS_IDLE_WATCHES =
-  "the snapshot that skips revisions cancels watches at the standby that have had no event since the source's last compaction: restart their clients unless they list again";
+  "the snapshot that skips revisions cancels watches at the standby that have had no event since the primary's last compaction: restart their clients unless they list again";
 
 export const COST_OF_JUMP =
   "That takes about as long as seeding the standby, and needs root at its client port and twice the database's size on disk";

@@ -7,6 +7,6 @@ export function refuseOtherId(
 ): SyncerError | undefined {
   const id = standbyId.toString(16);
   if (given === undefined || given === id) return undefined;
-  const text = `the standby is cluster ${id}, but --cluster-id is ${given}. Only --standby-only takes the source's ID`;
+  const text = `the standby is cluster ${id}, but --cluster-id is ${given}. Only --standby-only takes the primary's ID`;
   return new SyncerError('CONFIG_INVALID', text);
 }

@@ -64,11 +64,13 @@ export function shownStep({ step, ends_rehearsal }: PromotionStatus): ShownStep 
 }
 
 const STEP_LABELS: Readonly<Partial<Record<ShownStep, string>>> = {
-  'asking the source': 'querying the source',
+  'asking the source': 'querying the primary',
+  draining: 'applying the last writes',
+  checking: 'checking the standby',
   measuring: 'measuring the write rate',
   'writing keys once more': 'rewriting keys',
   'giving leases their own lifetimes': 'restoring lease TTLs',
-  'ending our keepalives': 'stopping lease keepalives',
+  'ending our keepalives': 'restoring lease TTLs',
   'settling leases': 'waiting for clients to renew their leases',
 };
 
@@ -83,6 +85,9 @@ export interface PromotionIssue {
   readonly code?: ErrorCode;
   readonly text: string;
 }
+
+/** Begins the warning about a failover's loss in mirror mode. A report states that loss only once. */
+export const UNSENT_WRITES = 'any writes that the primary acknowledged but never sent are lost';
 
 export interface PromotionVerdict {
   readonly ready: boolean;

@@ -28,7 +28,7 @@ export async function loseSourceSite(
   situation: Situation,
   { configuration, syncerOptions }: SitePairOptions,
 ): Promise<() => Program> {
-  const promote = ['promote', '--accept-loss'];
+  const promote = ['promote', '--accept-loss', '--json'];
   const inBackground = [...promote, '--leases-in-background'];
   const { syncer, syncers } = pair;
   const passive = situation === 'ha' ? await warmPassive(syncers) : undefined;

@@ -21,7 +21,7 @@ test("a compaction, Kubernetes' key and the members' flag each end the warning",
   expect(await check(plain, 'watch')).toEqual([expect.stringContaining('no compaction')]);
   await plain.etcdctl(['compact', '1']);
   expect(await check(plain, 'watch')).toEqual([]);
-  expect(await check(plain, 'raft')).toEqual([expect.stringContaining("source's compactions")]);
+  expect(await check(plain, 'raft')).toEqual([expect.stringContaining("primary's compactions")]);
   await plain.etcdctl(['put', 'compact_rev_key', '1']);
   expect(await check(plain, 'raft')).toEqual([]);
 

@@ -124,7 +124,7 @@ test('never promotes an empty destination if the source died before sending anyt
   const { ready, hindrances, warnings } = promotion.status;
   expect([ready, hindrances.map(({ code }) => code)]).toEqual([false, ['PROMOTE_INCONSISTENT']]);
   const warningText = warnings.map(({ text }) => text).join();
-  expect(warningText).toContain('900 entries that the source has committed never arrived');
+  expect(warningText).toContain('900 entries that the primary has committed never arrived');
   expect(warningText).toContain('it is not known when replication was last caught up');
 });
 

@@ -26,7 +26,7 @@ const DONE: PromotionStatus = {
   seconds: 3,
 };
 const BEFORE =
-  /^The destination was already promoted at 2026-01-02T.*: nothing has been replicated since then/;
+  /^The standby was already promoted at 2026-01-02T.*: nothing has been replicated since then/;
 
 test('does not claim that nothing is lost if the destination was already promoted', () => {
   expect(promotionText(statusToReport(DONE, {}, false))).toContain('no writes were lost');
@@ -42,7 +42,9 @@ test('does not claim that nothing is lost if the destination was already promote
     expect(status.ready).toBe(true);
   }
   const lossy = statusToReport({ ...DONE, complete: false }, DONE, false);
-  expect(promotionText(lossy)).toMatch(/since then\. The last writes .* may be missing/);
+  expect(promotionText(lossy)).toMatch(
+    /since then\.\nPossible loss: the last writes .* may be missing/,
+  );
 });
 
 test('a dry run is not ready if the destination was already promoted', () => {
@@ -58,7 +60,7 @@ test('after a refusal, says that replication continues only if a running instanc
   expect(viaInstance).toContain('Not promoted; replication continues.');
   // The report identifies the pair, so that it is not mistaken for another's.
   expect(viaInstance).toMatch(
-    /instance +http:\/\/c:9380\n +source +cluster a, .*\n +destination +b:2379\n/,
+    /instance +http:\/\/c:9380\n +primary +cluster a, .*\n +standby +b:2379\n/,
   );
   const standalone = promotionText(refused);
   expect(standalone).toContain('Replication is not running');
@@ -74,7 +76,7 @@ test('a rehearsal passes neither for an earlier promotion nor for the requested 
 
 test("a dry run does not give the revision before a backlog as the source's highest", () => {
   const dryRun = { ...DONE, dry_run: true };
-  expect(promotionText(dryRun)).toContain('source up to 9,');
+  expect(promotionText(dryRun)).toContain('primary up to 9,');
   const behind = { ...dryRun, received: 30, committed: 30 };
-  expect(promotionText(behind)).toContain('source at 9 before the backlog,');
+  expect(promotionText(behind)).toContain('primary at 9 before the backlog,');
 });

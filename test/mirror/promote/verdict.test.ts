@@ -225,12 +225,12 @@ describe('the verdict', () => {
     expect(warningsOf(old)).toMatch(/history will be compacted before clients can switch/);
     expect(warningsOf({ ...old, mayCompact: false })).toMatch(/^DEST_PERMISSION [^\n]*$/);
     expect(warningsOf({ ...old, endedAt: 100, isRaised: false })).toMatch(
-      /^DEST_REVISION_LOW the destination's history/,
+      /^DEST_REVISION_LOW the standby's history/,
     );
   });
 
   test('uses the singular for one lease', () => {
-    expect(warningsOf({ leasesRaised: 1 })).toMatch(/1 lease has .*: its source TTL will/);
+    expect(warningsOf({ leasesRaised: 1 })).toMatch(/1 lease has .*: its original TTL will/);
   });
 
   test('estimates the time for leases once rates are measured, and how many fit in the limit', () => {
@@ -276,7 +276,7 @@ describe('the verdict', () => {
   test('warns if the destination was above the usual margin, but not above the outage', () => {
     const outage = { isSourceAnswering: false, sourceRate: 1_000, msSinceCaughtUp: 3_600_000 };
     const ended = { ...outage, destinationRevision: 90_000, endedAt: 100, work: work(0, 0) };
-    expect(warningsOf(ended, { acceptLoss: true })).toContain('if the source kept serving');
+    expect(warningsOf(ended, { acceptLoss: true })).toContain('if the primary kept serving');
   });
 
   test('skips the revisions that a dead source may have issued but never sent', () => {

@@ -182,7 +182,7 @@ longTest('a failover at a cold instance is carried out by the warm one', async (
 
   const { code, output } = await ha.run(cold, ['promote', '--accept-loss', '--fence-command=true']);
   expect(code, output).toBe(0);
-  expect(output).toContain('the source is fenced');
+  expect(output).toContain('the primary is fenced');
   expect((await warm.status()).promotion).toMatchObject({ step: 'done', dry_run: false });
   await expectPromoted(ha);
 });
@@ -218,7 +218,7 @@ test("a successor finishes a promotion as the dead instance's virtual member", a
   await untilWritable(ha, '1');
   const output = await killWhilePromoting(ha, active, passive);
 
-  expect(output).toContain('Switch clients to the destination now');
+  expect(output).toContain('Switch clients to the new primary now');
   await passive.until(({ promotion }) => promotion?.step === 'done');
   await expectPromoted(ha);
   expect(await ha.pair.source.etcdctl(['get', 'a'])).toBe('a\n1\n');

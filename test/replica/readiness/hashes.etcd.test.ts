@@ -126,7 +126,7 @@ test("a rehearsal takes its base from the source only if the standby's members d
     await pair.untilEqual();
     return output;
   };
-  expect(await rehearse()).not.toContain('the source has to send one');
+  expect(await rehearse()).not.toContain('the primary has to send one');
   for (const member of pair.members.slice(0, 1)) {
     await member.stop();
     await damage(member.dataDir);

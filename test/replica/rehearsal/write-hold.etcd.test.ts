@@ -37,7 +37,7 @@ test("a rehearsal's clients cannot write to the source until the operator confir
   await expect(run(standby, 'put config test')).rejects.toThrow('permission not given');
   await syncer.until(({ verdict }) => verdict?.text.includes('a client tried to write') === true);
   expect(await command(CONFIRM, 2)).toContain('add --yes');
-  expect(await command([...CONFIRM, '--yes'])).toContain('can write to the source again');
+  expect(await command([...CONFIRM, '--yes'])).toContain('can write to the primary again');
   await run(standby, 'put confirmed 1');
   await restart();
   await run(standby, 'put continued 1');

@@ -114,7 +114,7 @@ test('a standby that has lost the source loses its leader, recovers, and can be 
   expect(await syncer.code('/readyz')).toBe(200);
   await source.members[0]?.stop('SIGKILL');
   await waitForHasLeader(false);
-  expect(await promote(pair, '--accept-loss')).toMatch(/source up to 2, destination at \d{4}/);
+  expect(await promote(pair, '--accept-loss')).toMatch(/old primary up to 2, new primary at \d{4}/);
   expect(await pair.ctl(['put', 'a', '2'])).toBe('OK\n');
 });
 

@@ -129,7 +129,7 @@ test.concurrent('a refused switchover changes nothing', async () => {
     pair.syncer.start(args);
     await pair.syncer.caughtUp();
   };
-  await expectRefusal(`the source is cluster ${source.cluster_id}`, standby.cluster_id);
+  await expectRefusal(`the primary is cluster ${source.cluster_id}`, standby.cluster_id);
   await expect(post(pair, '/v1/switchover/abort')).rejects.toThrow('no switchover is in progress');
   await expect(post(pair, '/v1/switchover/force')).rejects.toThrow('no switchover is waiting');
 

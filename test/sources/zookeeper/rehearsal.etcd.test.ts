@@ -42,7 +42,7 @@ test.each(['observer', 'client'] as const)(
     await syncer.kill('SIGTERM');
     const server = await ensemble.leader();
     await server.stop();
-    expect(await promote(3, '--undo')).toContain('the source cannot take over again');
+    expect(await promote(3, '--undo')).toContain('the primary cannot take over again');
     server.start();
     await ensemble.ready();
     expect(await promote(0, '--undo', '--dry-run')).toMatch(/^ready$/m);

@@ -38,7 +38,7 @@ export class LeftoverSearch {
       startClock();
       await this.#search(record, signal);
     });
-    if (this.#isUnsure) doubt ??= "they cannot be told from the source's";
+    if (this.#isUnsure) doubt ??= "they cannot be told from the primary's";
     const text = describeSearch(summarize({ ...this.#found, keys: this.#keys }), doubt);
     return text === undefined ? [] : [text];
   }

@@ -149,7 +149,7 @@ export class StandbyOnlyPromotion {
       seat:
         learnerId === undefined || this.#wasOpen || refusal
           ? undefined
-          : `${learnerId.toString(16)} stays a member of the source until a failback, which needs the options of both clusters (docs/4-recover/failback.md)`,
+          : `${learnerId.toString(16)} stays a member of the primary until a failback, which needs the options of both clusters (docs/4-recover/failback.md)`,
       seconds: this.#seconds,
       ...this.#watch?.report,
       error: error && { code: error.code, message: error.message },
@@ -252,7 +252,7 @@ export class StandbyOnlyPromotion {
     if (this.#request.dryRun || opening?.openMs === undefined) return;
     using data = this.#data(client, signal);
     await data.restorer.clear();
-    await this.#retry("delete the source's TTLs", () => deletePages(client, key), signal);
+    await this.#retry("delete the primary's TTLs", () => deletePages(client, key), signal);
     const grace = remainingGrace(opening, opening.openMs);
     // An instance that is settling the leases would mistake these keepalives for their owners'.
     if (grace.leaseGrace === 0 || !opening.areLeasesSettled) return;
@@ -425,7 +425,7 @@ export class StandbyOnlyPromotion {
       opening: { ...opening, keys, openMs: Date.now(), openRevision, areLeasesSettled: true },
     };
     await this.#retry(
-      'open the destination to clients',
+      'open the standby to clients',
       () => replaceRecord(client, this.#record, open),
       signal,
     );

@@ -78,7 +78,7 @@ export class StandbyData implements Disposable {
   async readSourceTtls(): Promise<Ttls> {
     const { client, record, retry } = this.#options;
     if (!this.knowsKeys) return new Map();
-    const pages = await retry("read the source's TTLs", () => readPages(client, record.key));
+    const pages = await retry("read the primary's TTLs", () => readPages(client, record.key));
     return new Map([...pages.values()].flatMap(page => [...page]));
   }
 

@@ -39,6 +39,6 @@ export async function inspectLeases(
   });
   const lockKeys = await locksAmong(candidates, ({ key }) => readValue(client, key));
   const list = names.toSorted().join(', ') + (raised > names.length ? ', and more' : '');
-  const text = `${formatCountOf(raised, 'lease')} may keep a longer TTL than at the source (--lease-ttl-floor), so an owner's failure is detected late: ${list}. End a lost owner's lease with \`etcdctl --endpoints=DESTINATION lease revoke LEASE\`, and have the other owners take new ones`;
+  const text = `${formatCountOf(raised, 'lease')} may keep a longer TTL than at the primary (--lease-ttl-floor), so an owner's failure is detected late: ${list}. End a lost owner's lease with \`etcdctl --endpoints=DESTINATION lease revoke LEASE\`, and have the other owners take new ones`;
   return { lockKeys, warnings: raised > 0 ? [text] : [] };
 }

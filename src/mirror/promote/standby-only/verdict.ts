@@ -55,7 +55,7 @@ function* unknowns(
 ): Generator<PromotionIssue> {
   const { checkpoint, acceptIncomplete, knowsKeys } = standby;
   yield {
-    text: 'the source was not contacted, and may still be running: keep clients away from it',
+    text: 'the primary was not contacted, and may still be running: keep clients away from it',
   };
   if (!isWholeCopy(checkpoint) && (acceptIncomplete || checkpoint?.opening)) {
     const text =
@@ -63,7 +63,7 @@ function* unknowns(
     yield { code: 'PROMOTE_INCONSISTENT', text };
   } else if (hasRevisions) {
     yield {
-      text: "the source's last revision is not known: if replication was lagging, or stopped before the source did, restart all clients that cache revisions",
+      text: "the primary's last revision is not known: if replication was lagging, or stopped before the primary did, restart all clients that cache revisions",
     };
   }
   if (hasRevisions && !knowsKeys) {
