@@ -107,7 +107,7 @@ test("a failover that ends a rehearsal says so, and shows the service's figures"
 test('a step is no longer reported as running once clients can switch', async () => {
   useFakeClock();
   using steps = new PromotionPrinter({ isTTY: true, write: () => true }, { logger: {} as Logger });
-  const status = { step: 'ending replication', warnings: [], hindrances: [] };
+  const status = { step: 'ending replication', destination: 'b', warnings: [], hindrances: [] };
   steps.show(status as unknown as PromotionStatus);
   await vi.advanceTimersByTimeAsync(6_000);
   expect(currentTasks()).toHaveLength(1);

@@ -73,7 +73,7 @@ describe.each(cases)('a standby of $version with $size members', ({ release, siz
     expect((await checkPair(pair)).report).toMatchObject({ result: 'equal', differences: 0 });
     expect((await syncer.status()).destination.revision_state).toBe('high');
     const again = await runCommand(process.execPath, [MAIN, 'lift', ...endpointsOf(pair)]);
-    expect(again).toMatch(/^Nothing to do: .* is far above the source's/);
+    expect(again).toMatch(/^Nothing to do: .* is far above the primary's/);
     expect(syncer.output).not.toContain('DEST_REVISION_LOW');
     // The standby was not seeded again, so a key that was not rewritten keeps its old revision.
     expect(await revisionOf(destination, 'kept')).toBe(kept);

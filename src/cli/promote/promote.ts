@@ -172,7 +172,7 @@ export function promoteCommand(parent: Command): void {
     )
     .option(
       '--cluster-id <hex>',
-      "with --standby-only: the primary's cluster ID, if the standby has several primaries or no readable record of one. With --undo, or a failover during a rehearsal: the standby's, to confirm. With --confirm-primary: the other cluster's, if it is unknown",
+      "with --standby-only: the primary's cluster ID, if the standby follows several clusters or has no readable record of one. With --undo, or a failover during a rehearsal: the standby's, to confirm. With --confirm-primary: the other cluster's, if it is unknown",
       parseClusterId,
     )
     .option(

@@ -39,14 +39,14 @@ const CLIENT_IMPACT =
  * @param source the highest revision that the source may have issued
  */
 export function compareRevisions(source: number, destination: number): RevisionVerdict {
-  const destinationText = `the destination's revision (${formatCount(destination)})`;
-  const sourceText = `the source's (${formatCount(source)})`;
+  const destinationText = `the standby's revision (${formatCount(destination)})`;
+  const sourceText = `the primary's (${formatCount(source)})`;
   if (destination - source >= SAFE_LEAD)
     return { state: 'high', text: `${destinationText} is far above ${sourceText}` };
   return destination > source
     ? {
         state: 'overtaken',
-        text: `${destinationText} is above ${sourceText}, but the source may overtake it: ${CLIENT_IMPACT}`,
+        text: `${destinationText} is above ${sourceText}, but the primary may overtake it: ${CLIENT_IMPACT}`,
       }
     : { state: 'low', text: `${destinationText} is not above ${sourceText}: ${CLIENT_IMPACT}` };
 }

@@ -222,7 +222,7 @@ function lossWarnings(
 
 function missedWriteWarnings({ missed = 0, lost = missed }: PromotionFacts): PromotionIssue[] {
   if (lost === 0) return [];
-  const text = `the primary accepted ${lost} more writes after replication ended, which the standby does not have (the count may include expired leases)`;
+  const text = `the old primary accepted ${lost} more writes after replication ended, which the standby does not have (the count may include expired leases)`;
   return [{ text }];
 }
 

@@ -358,7 +358,8 @@ export const CONDITIONS = {
     'switchover --force': refuse('SWITCHOVER_REFUSED'),
   },
   'a failover has suspended a rollback': {
-    reason: 'the standby has been promoted, and a switchover has left the old primary without a leader',
+    reason:
+      'the standby has been promoted, and a switchover has left the old primary without a leader',
     instead: ['failback'],
     'promote --rehearsal': NO_REHEARSAL,
     'promote --undo': refuse('SWITCHOVER_UNDER_WAY'),

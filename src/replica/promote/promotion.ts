@@ -203,7 +203,7 @@ export class ReplicaPromotion implements Promotion {
       this.#drain.hasDirectWrites &&
         'the primary was still receiving writes: those after the end of replication are lost',
       (this.#missedWrites ?? 0) > 0 &&
-        `the primary accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby, so restart the clients that have seen their revisions`,
+        `the old primary accepted ${this.#missedWrites} more writes before the learner was removed; they are missing from the standby, so restart the clients that have seen their revisions`,
       excess > 0 &&
         `only ${formatCount(skipped)} revisions ${dryRun ? 'would be' : 'were'} skipped, but the primary may have issued ${formatCount(skipped + excess)} if it kept serving: restart all clients that cache revisions`,
       dryRun &&
@@ -451,11 +451,11 @@ export class ReplicaPromotion implements Promotion {
   async #removeLearner(timeoutMs: number, until: AbortSignal): Promise<string> {
     const { standby, logger } = this.#options;
     try {
-      if (await standby.removeLearner(timeoutMs, until)) return 'removed from the primary';
+      if (await standby.removeLearner(timeoutMs, until)) return 'removed from the old primary';
     } catch (error) {
       logger.warn({ reason: errorText(error) }, 'could not record that the promotion is complete');
     }
-    return 'removal not confirmed: the service repeats it when the primary returns, or run `etcd-syncer leave`';
+    return 'removal not confirmed: the service repeats it when the old primary returns, or run `etcd-syncer leave`';
   }
 
   #recordBlocker(error: SyncerError): SyncerError {

@@ -38,7 +38,7 @@ export function assessSourceUse({ write, streams, forwardsWrites, acceptLoss, no
   }
   if (streams.isPartial) {
     warnings.push(
-      'could not read /metrics from a member of the primary, so its open client streams are unknown: stop the primary after the promotion',
+      'could not read /metrics from a member of the primary, so its open client streams are unknown: stop the old primary after the promotion',
     );
   }
   if (streams.keepalives > 0) {
@@ -47,7 +47,7 @@ export function assessSourceUse({ write, streams, forwardsWrites, acceptLoss, no
     );
   } else if (streams.watches > 0) {
     warnings.push(
-      `clients are still watching the primary (open streams: ${streams.watches}) and will miss all later changes: close their connections, or stop the primary`,
+      `clients are still watching the old primary (open streams: ${streams.watches}) and will miss all later changes: close their connections, or stop the old primary`,
     );
   }
   return { reasons, warnings };

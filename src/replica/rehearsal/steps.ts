@@ -421,7 +421,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     }
     await this.#awaitLoaded();
     if (this.undoes === 'rehearsal') return undefined;
-    this.waitingFor = () => 'the primary to store the primary record';
+    this.waitingFor = () => 'the primary to record its role';
     const epoch = this.#epoch ?? pending.startedMs;
     const record = { ...this.#roles, epoch, cause: 'undo', isOpen: true } as const;
     await announceUndo(this.#context, record, this.#options);

@@ -86,7 +86,7 @@ export async function isSourceRevived(
 
 function halfPromoted(): SyncerError {
   const text =
-    'the primary has been promoted since the switchover was interrupted, so promoting the standby would create a second primary. Keep clients away from the standby, finish its promotion with `etcd-syncer promote --accept-loss --standby-only`, start etcd-syncer, and run `etcd-syncer failback` to overwrite it';
+    'the old primary has been promoted since the switchover was interrupted, so promoting the standby would create a second primary. Keep clients away from the standby, finish its promotion with `etcd-syncer promote --accept-loss --standby-only`, start etcd-syncer, and run `etcd-syncer failback` to overwrite it';
   return new SyncerError('SWITCHOVER_FAILED', text);
 }
 

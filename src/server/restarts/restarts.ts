@@ -68,7 +68,7 @@ export function findRestarts(facts: RestartFacts): readonly Restart[] {
 /** For a promoted mirror, whose old source may still issue tokens. */
 export function findLateRestarts(tokens: TokenStatus | undefined): readonly Restart[] | undefined {
   if (!tokens?.index_gap) return undefined;
-  const clients = 'clients that hang after a login at the old source';
+  const clients = 'clients that hang after a login at the old primary';
   const reason = `its raft index is ${formatCount(tokens.index_gap)} ahead of the new primary's`;
   return [{ kind: 'tokens', clients, reason }];
 }
@@ -126,7 +126,7 @@ function watchers({
     return {
       ...affected,
       reason: 'the snapshot that skips revisions cancels idle watches that are open at the standby',
-      remedy: 'set --keep-watches if the source stopped when replication did',
+      remedy: 'set --keep-watches if the primary stopped when replication did',
     };
   if (request.skipCompaction || !(mirror || isFailover)) return undefined;
   return {
@@ -156,7 +156,7 @@ function revisions({
     return {
       kind,
       clients: 'all clients that watch, or remember a revision',
-      reason: 'the source may have issued more revisions than are skipped',
+      reason: 'the primary may have issued more revisions than are skipped',
       remedy: request.keepWatches ? 'remove --keep-watches' : undefined,
     };
   if (mirror || !isFailover || !request.keepWatches || request.skipCompaction) return undefined;

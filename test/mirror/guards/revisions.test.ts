@@ -24,8 +24,8 @@ describe('comparing source and destination revisions', () => {
 
   test('names the affected clients only if the revision is too low', () => {
     expect(compareRevisions(1_000, 3).text).toMatch(
-      /^the destination's revision \(3\) is not above the source's \(1,000\): .*Kubernetes/,
+      /^the standby's revision \(3\) is not above the primary's \(1,000\): .*Kubernetes/,
     );
-    expect(compareRevisions(1_000, 2e12).text).toMatch(/far above the source's \(1,000\)$/);
+    expect(compareRevisions(1_000, 2e12).text).toMatch(/far above the primary's \(1,000\)$/);
   });
 });

@@ -27,7 +27,7 @@ function check(rangeError: ErrorCode) {
 }
 
 test("reports the source's revision to a user who may not read the checkpoint prefix", async () => {
-  expect((await check('SOURCE_PERMISSION')).text).toContain("not above the source's (801)");
+  expect((await check('SOURCE_PERMISSION')).text).toContain("not above the primary's (801)");
 });
 
 test("does not report a checkpoint's revision as that of an unreachable source", async () => {

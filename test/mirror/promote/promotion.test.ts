@@ -91,7 +91,7 @@ test('only warns about a low revision if --bump-revision is given after clients 
     signal,
   );
   const warningText = promotion.status.warnings.map(({ text }) => text).join();
-  expect(warningText).toContain("the destination's revision (70) is not above the source's (100)");
+  expect(warningText).toContain("the standby's revision (70) is not above the primary's (100)");
   expect(warningText).not.toContain('--bump-revision');
 });
 

@@ -194,7 +194,7 @@ describe('the verdict', () => {
     );
     const overLimit = warningsOf(low, { bumpLimit: 3 });
     expect(overLimit).toMatch(
-      /^DEST_REVISION_LOW .* \(50\) is not above the source's \(50\): .*Kubernetes/,
+      /^DEST_REVISION_LOW .* \(50\) is not above the primary's \(50\): .*Kubernetes/,
     );
     expect(overLimit).toContain('--bump-limit=8');
     expect(overLimit).toContain('restart all clients that cache revisions');

@@ -120,9 +120,9 @@ test('shows a few names, as plain text', () => {
 test('prints a lock once, with or without a list of restarts', () => {
   const warnings: PromotionStatus['warnings'] = lockWarnings({ count: 1, example: 'jobs/abc' });
   for (const restarts of [undefined, find({ mirror: { lockKey: 'jobs/abc' } })])
-    expect(completionText({ warnings, restarts } as PromotionStatus).match(/jobs/g)).toHaveLength(
-      1,
-    );
+    expect(
+      completionText({ warnings, restarts, destination: 'b' } as PromotionStatus).match(/jobs/g),
+    ).toHaveLength(1);
 });
 
 test('says what a grace does not do for providers, and which of them lack it', () => {

@@ -10,7 +10,11 @@ test.each([
   ['simple', 1],
 ] as const)('with tokens of kind %s, a switchover names %i restarts', (tokenKind, count) => {
   const restarts = findSwitchoverRestarts({ ...UNEXAMINED, tokenKind, applications: ['Vault'] });
-  const plan = { source: {}, restarts } as SwitchoverCheck;
+  const plan = {
+    source: {},
+    standby: { client_urls: ['b'] },
+    restarts,
+  } as unknown as SwitchoverCheck;
   const text = endText({ outcome: 'completed', from: 'a', to: 'b', plan });
   expect(text.match(/^ +restart/gm) ?? []).toHaveLength(count);
 });

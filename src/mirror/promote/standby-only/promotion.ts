@@ -149,7 +149,7 @@ export class StandbyOnlyPromotion {
       seat:
         learnerId === undefined || this.#wasOpen || refusal
           ? undefined
-          : `${learnerId.toString(16)} stays a member of the primary until a failback, which needs the options of both clusters (docs/4-recover/failback.md)`,
+          : `${learnerId.toString(16)} stays a member of the old primary until a failback, which needs the options of both clusters (docs/4-recover/failback.md)`,
       seconds: this.#seconds,
       ...this.#watch?.report,
       error: error && { code: error.code, message: error.message },

@@ -55,7 +55,7 @@ function* unknowns(
 ): Generator<PromotionIssue> {
   const { checkpoint, acceptIncomplete, knowsKeys } = standby;
   yield {
-    text: 'the primary was not contacted, and may still be running: keep clients away from it',
+    text: 'the old primary was not contacted, and may still be running: keep clients away from it',
   };
   if (!isWholeCopy(checkpoint) && (acceptIncomplete || checkpoint?.opening)) {
     const text =
