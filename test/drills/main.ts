@@ -8,6 +8,7 @@ import { controlPlane, controlPlaneSwitchover } from './control-plane/drill.ts';
 import { etcdctl } from './etcdctl.ts';
 import { type Drill, type DrillOptions, Findings } from './findings.ts';
 import { kills } from './kills.ts';
+import { kubeadm } from './kubeadm/drill.ts';
 import { kubernetes } from './kubernetes.ts';
 import { leader } from './leader.ts';
 import { learner } from './learner.ts';
@@ -66,6 +67,7 @@ const DRILLS: readonly Drill[] = [
   packages,
   packagesArm64,
   pods,
+  kubeadm,
 ];
 
 const OPTIONS = {
@@ -115,7 +117,7 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --shutdowns <n>        SIGTERMs of the active instance (10)
   --changes <n>          leader changes at the source (10)
   --outage <seconds>     length of the uninterrupted destination outage (60)
-  --deciding <seconds>   time from the loss of a site to the failover in applications (90)
+  --deciding <seconds>   time from the loss of a site to the failover in applications and kubeadm (90)
   --windows <n>          measurement windows, both with and without etcd-syncer (8)
   --window <seconds>     length of a window (5)
   --apart                pin the source and the load to one CPU, and the rest to another

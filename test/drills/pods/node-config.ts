@@ -32,18 +32,11 @@ conf_dir = "${cniConfigDir}"
 `;
 }
 
-export function kubeletConfig(clientCAFile: string): object {
-  return {
+/** Makes a kubelet take the host as it is. */
+export const GUEST_KUBELET: object = {
     apiVersion: 'kubelet.config.k8s.io/v1beta1',
     kind: 'KubeletConfiguration',
-    containerRuntimeEndpoint: `unix://${CONTAINERD_SOCKET}`,
-    authentication: { x509: { clientCAFile } },
-    clusterDNS: [NODE_ADDRESS],
-    clusterDomain: 'cluster.local',
-    resolvConf: '',
-    volumePluginDir: '/var/lib/volume-plugins',
     makeIPTablesUtilChains: false,
-    // The node takes the host as it is.
     protectKernelDefaults: true,
     oomScoreAdj: 0,
     failSwapOn: false,
@@ -51,6 +44,17 @@ export function kubeletConfig(clientCAFile: string): object {
     // The host's disk may be nearly full, and a deleted image could not be pulled again.
     evictionHard: { 'nodefs.available': '0%' },
     imageGCHighThresholdPercent: 100,
+};
+
+export function kubeletConfig(clientCAFile: string): object {
+  return {
+    ...GUEST_KUBELET,
+    containerRuntimeEndpoint: `unix://${CONTAINERD_SOCKET}`,
+    authentication: { x509: { clientCAFile } },
+    clusterDNS: [NODE_ADDRESS],
+    clusterDomain: 'cluster.local',
+    resolvConf: '',
+    volumePluginDir: '/var/lib/volume-plugins',
   };
 }
 

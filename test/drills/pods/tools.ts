@@ -17,7 +17,7 @@ const PROGRAMS = [
   'runc',
 ] as const;
 
-type Program = (typeof PROGRAMS)[number];
+type Program = (typeof PROGRAMS)[number] | 'kubeadm';
 
 /** Where the plugins' own releases, Debian and Fedora put them. */
 export const CNI_PLUGINS = ['/opt/cni/bin', '/usr/lib/cni', '/usr/libexec/cni'].find(dir =>
@@ -33,7 +33,7 @@ export function program(name: Program): string {
   return find(name) ?? name;
 }
 
-export function missingPrograms(): string[] {
-  const missing = PROGRAMS.filter(name => find(name) === undefined);
+export function missingPrograms(needed: readonly Program[] = PROGRAMS): string[] {
+  const missing = needed.filter(name => find(name) === undefined);
   return CNI_PLUGINS === undefined ? [...missing, 'the CNI plugins'] : missing;
 }
