@@ -53,8 +53,10 @@ export function fromGrpcError(
   return new SyncerError(sideCode(code, side), message, details, { cause: error });
 }
 
-/** Strips the boilerplate that grpc-js wraps around the reason for a failed connection. */
+/** Strips the boilerplate that grpc-js or Node.js wraps around the reason for a failed connection. */
 function stripBoilerplate(text: string): string {
+  const [, cause] = /^The pending stream has been canceled \(caused by: (.+)\)$/s.exec(text) ?? [];
+  if (cause !== undefined) return cause;
   const wrapper =
     /^No connection established\. Last error: (?:Error: )?(.+?)\. Resolution note: (.*)$/s;
   const [, reason = text, note = ''] = wrapper.exec(text) ?? [];

@@ -77,3 +77,10 @@ test.each([
     );
   },
 );
+
+test('reports the cause of a connection failure without the Node.js boilerplate', () => {
+  const cause = 'connect ECONNREFUSED 127.0.0.1:1';
+  const details = `The pending stream has been canceled (caused by: ${cause})`;
+  const error = fromGrpcError(grpcError(status.UNAVAILABLE, details), 'KV/Txn', 'http://one');
+  expect(error.message).toBe(`http://one KV/Txn: ${cause}`);
+});
