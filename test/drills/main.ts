@@ -117,7 +117,7 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --shutdowns <n>        SIGTERMs of the active instance (10)
   --changes <n>          leader changes at the source (10)
   --outage <seconds>     length of the uninterrupted destination outage (60)
-  --deciding <seconds>   time from the loss of a site to the failover in applications and kubeadm (90)
+  --deciding <seconds>   time from the loss of a site to the failover in applications (90)
   --windows <n>          measurement windows, both with and without etcd-syncer (8)
   --window <seconds>     length of a window (5)
   --apart                pin the source and the load to one CPU, and the rest to another

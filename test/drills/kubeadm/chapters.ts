@@ -19,10 +19,10 @@ export interface Scene extends Readonly<Record<'a1' | 'b1' | 'b2' | 'b3', Server
   readonly sites: Sites;
   readonly witness: Witness;
   readonly findings: Findings;
-  /** From the loss of site A to the failover. */
-  readonly decidingSeconds: number;
 }
 
+/** Long enough for the kubelet to kill an API server that has no etcd, as in a real disaster. */
+const OUTAGE_MS = 180_000;
 const GATEWAY_STATUS = 'etcd-syncer status --data-dir=/var/lib/etcd-syncer-gateway --json';
 const API_READY = 'kubectl get --raw=/readyz --request-timeout=3s';
 const STATUS_ANSWERS = /^(Primary|Standby's data|Can fail over| {16}\S)/;
@@ -67,7 +67,9 @@ export async function rehearse(scene: Scene): Promise<void> {
   findings.none("rehearsal: b3's ports that b2 reaches", await reachable(b2, [port(b3, 6443)]));
   const user = await authenticate(a1, await b3.run('kubectl -n shop create token default'));
   findings.check("rehearsal: the test's token in production", user.includes('Unauthorized'), user);
-  const nodes = await b1.run(`kubectl --server=https://${port(b1, 6443)} get nodes -o name | xargs`);
+  const nodes = await b1.run(
+    `kubectl --server=https://${port(b1, 6443)} get nodes -o name | xargs`,
+  );
   findings.check("rehearsal: b1's API server stays with production", !nodes.includes('b3'), nodes);
   await checkWorkload(a1, witness, findings, 'rehearsal');
 
@@ -78,11 +80,13 @@ export async function rehearse(scene: Scene): Promise<void> {
 }
 
 export async function failOver(scene: Scene): Promise<void> {
-  const { guide, sites, a1, b1, witness, findings, decidingSeconds } = scene;
+  const { guide, sites, a1, b1, witness, findings } = scene;
   // In this order, no connection is closed.
   await sites.a.disconnect();
   await a1.powerOff();
-  await sleep(decidingSeconds * 1000);
+  await sleep(OUTAGE_MS);
+  const starts = await b1.run('ls /var/log/pods/*/kube-apiserver | xargs');
+  findings.check("outage: b1's API server has been restarted", starts !== '0.log', starts);
   await guide.run('status-in-outage', b1, { excerpt: STATUS_ANSWERS });
 
   const elapsed = stopwatch();
@@ -100,7 +104,9 @@ export async function failOver(scene: Scene): Promise<void> {
   await guide.run('check-cluster', b1);
 
   await checkWorkload(b1, witness, findings, 'failover');
-  const servers = await b1.run("kubectl get endpointslice kubernetes -o jsonpath='{..addresses[*]}'");
+  const servers = await b1.run(
+    "kubectl get endpointslice kubernetes -o jsonpath='{..addresses[*]}'",
+  );
   findings.check('failover: the API servers for pods', servers === b1.host.address(), servers);
 }
 

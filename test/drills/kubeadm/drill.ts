@@ -28,7 +28,7 @@ export const kubeadm: Drill = {
     ...(canCreateMachine() ? [] : ['root for namespaces and cgroups']),
     ...(canCreateSites() ? [] : [SITES_REQUIREMENT]),
   ],
-  async run({ deciding }, findings) {
+  async run(_options, findings) {
     const guide = new Guide('2-set-up/kubernetes.md');
     const etcd = await binariesFor(ETCD_VERSION);
     const version = (await runCommand(program('kubeadm'), ['version', '-o=short'])).trim();
@@ -48,7 +48,7 @@ export const kubeadm: Drill = {
     sites.setRecord(CONTROL_PLANE_NAME, a1.host.address());
     const witness = await startProduction(a1, b2, version);
 
-    const scene = { guide, sites, a1, b1, b2, b3, witness, findings, decidingSeconds: deciding };
+    const scene = { guide, sites, a1, b1, b2, b3, witness, findings };
     for (const chapter of [setUp, rehearse, failOver, returnToFirstSite, renewCertificates]) {
       console.error(`  ${chapter.name}`);
       await chapter(scene);

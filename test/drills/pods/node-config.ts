@@ -34,16 +34,16 @@ conf_dir = "${cniConfigDir}"
 
 /** Makes a kubelet take the host as it is. */
 export const GUEST_KUBELET: object = {
-    apiVersion: 'kubelet.config.k8s.io/v1beta1',
-    kind: 'KubeletConfiguration',
-    makeIPTablesUtilChains: false,
-    protectKernelDefaults: true,
-    oomScoreAdj: 0,
-    failSwapOn: false,
-    failCgroupV1: false,
-    // The host's disk may be nearly full, and a deleted image could not be pulled again.
-    evictionHard: { 'nodefs.available': '0%' },
-    imageGCHighThresholdPercent: 100,
+  apiVersion: 'kubelet.config.k8s.io/v1beta1',
+  kind: 'KubeletConfiguration',
+  makeIPTablesUtilChains: false,
+  protectKernelDefaults: true,
+  oomScoreAdj: 0,
+  failSwapOn: false,
+  failCgroupV1: false,
+  // The host's disk may be nearly full, and a deleted image could not be pulled again.
+  evictionHard: { 'nodefs.available': '0%' },
+  imageGCHighThresholdPercent: 100,
 };
 
 export function kubeletConfig(clientCAFile: string): object {
