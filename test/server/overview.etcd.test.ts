@@ -123,7 +123,7 @@ test.each(['mirror', 'replica'] as const)(
       await succeed('status', '--exit-code');
       await expectDryRun(true);
       expect((await run('promote', '--dry-run')).code).toBe(3);
-      expect(await succeed('status', '--verbose')).not.toMatch(/dry run|not ready/);
+      expect(await succeed('status', '--verbose')).not.toMatch(/^promotion |not ready/m);
 
       {
         using _slow = await (mode === 'mirror' ? slowDownLinks() : buildBacklog());
