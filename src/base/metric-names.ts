@@ -192,6 +192,7 @@ export const METRICS = {
     etcd_syncer_source_revision: gauge(
       "The source's revision after the last resolved entry; in replica mode, the last polled revision that the standby has reached.",
     ),
+    etcd_syncer_log_max_bytes: gauge('The value of --log-max-size.'),
     etcd_syncer_log_fsync_seconds: histogram('Duration of fsync of the local log.'),
     etcd_syncer_log_dropped_appends_total: counter(
       'Appends dropped because the log had reached --log-max-size or the disk was unresponsive. With a watch, the times it was paused for a full log.',

@@ -7,7 +7,7 @@ import { mayBeSimple } from '../clusters/clients/tokens.ts';
 import { SUGGESTED_GRACE_SECONDS } from '../clusters/inherited-leases/grace.ts';
 import type { Config } from '../config/options.ts';
 import { quote } from '../etcd/wire/describe.ts';
-import type { Choice, Facts, Source } from './facts.ts';
+import type { Choice, Contents, Facts, Source } from './facts.ts';
 
 /* Decides what the source's applications need from the mode, and from a promotion. It does no I/O. */
 
@@ -33,6 +33,11 @@ export function mirrorCosts({ contents, usage }: Source): string[] {
       `the standby may stay below revision ${formatCount(revision)}, where watchers miss events`,
     !hasKeys && 'the applications that this empty source gets later may need a restart',
   ].filter(cost => cost !== false);
+}
+
+/** True if a mirror's promotion cannot be expected to raise the standby's revision far enough. */
+export function needsHighRevision({ isKubernetes, revision }: Contents): boolean {
+  return isKubernetes || revision > FEW_REVISIONS;
 }
 
 export function choosePromotion(facts: Facts): Choice[] {

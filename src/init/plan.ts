@@ -2,6 +2,7 @@ import { isIPv6 } from 'node:net';
 import { SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import type { Configuration } from '../base/model/configuration.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
 import type { Side } from '../config/load.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
 import { isWildcard } from '../config/values.ts';
@@ -53,6 +54,7 @@ export function plan(facts: Facts): Plan {
   const choices = [
     ...main,
     ...promotion,
+    ...(isReplica ? [] : chooseCompaction(facts)),
     ...(isReplica
       ? chooseStandbyPeers(facts)
       : [...chooseDestinationLogin(facts), ...chooseGatewayLogin(facts), ...chooseLimits(facts)]),
@@ -255,6 +257,15 @@ function chooseDestinationLogin({ source, dest, config }: Facts): Choice[] {
   const reason =
     "The standby gets the primary's users, and auth is then enabled there, so etcd-syncer needs this login.";
   return [{ reason, settings: { destUser: sourceUser, destPasswordFile: sourcePasswordFile } }];
+}
+
+/** A standby is dedicated if it is empty, or if all of its keys are this pair's. */
+function chooseCompaction({ dest: { contents }, config }: Facts): Choice[] {
+  if (contents === undefined || config.onNonempty === 'merge') return [];
+  if (contents.hasKeys && !keyFilterOf(config).isIdentity) return [];
+  const reason =
+    'The standby is dedicated, so etcd-syncer compacts it before its history fills its quota.';
+  return [{ reason, settings: { compactStandby: true } }];
 }
 
 function chooseLimits({ dest, config }: Facts): Choice[] {

@@ -109,6 +109,7 @@ export class Server<M extends Mode = Mode> {
     this.#activeAnswer = new ActiveAnswer(this.#context, this.mode);
 
     exportMetrics(metrics, status);
+    metrics.set('etcd_syncer_log_max_bytes', config.logMaxSize);
     metrics.collect(() => this.mode.collectMetrics());
     this.#recorder = new Recorder(status, () => this.mode.traffic, logger);
     const members = (): readonly string[] => status().source.peers.map(({ url }) => url);

@@ -111,6 +111,10 @@ export const QUIET: Readonly<Record<string, Series>> = {
     [series('etcd_syncer_last_confirmed_timestamp_seconds')]: '0x180',
     [series('etcd_syncer_replica_member_state', 'member="a",state="installing"')]: '1x180',
   },
+  'a large log is within half of a raised limit': {
+    [series('etcd_syncer_log_bytes')]: '5000000000x180',
+    [series('etcd_syncer_log_max_bytes')]: '20000000000x180',
+  },
   'replication is healthy': {},
   'the instance is still running after promotion': PROMOTED,
   'a rehearsal has lasted less than an hour': rehearsingFor(59),

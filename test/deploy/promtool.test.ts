@@ -84,6 +84,11 @@ test('each case fires only its own alert, and healthy cases fire none', () => {
   expect(runTests([...quiet, ...cases])).toContain('SUCCESS');
 }, 300_000);
 
+test("the log's alert follows a lowered limit", () => {
+  const change = { [series('etcd_syncer_log_max_bytes')]: '100000000x180' };
+  expect(runTests([alertTest('lowered', change, ['EtcdSyncerLogGrowing'])])).toContain('SUCCESS');
+});
+
 function unmet(condition: string): Series {
   return { [series('etcd_syncer_condition', `condition="${condition}",state="unmet"`)]: '1x180' };
 }

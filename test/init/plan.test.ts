@@ -77,6 +77,7 @@ test('plain clusters get a learner in mirror mode, a history and scheduled check
     mode: 'mirror',
     'source-endpoints': ['http://10.0.0.1:2379'],
     'dest-endpoints': ['http://10.1.0.1:2379'],
+    'compact-standby': true,
     join: true,
     'listen-peer-urls': ['http://10.1.0.9:2390'],
     'history-retention': '24h',
@@ -84,6 +85,18 @@ test('plain clusters get a learner in mirror mode, a history and scheduled check
     'data-dir': '/data',
     'after-promote': true,
   });
+});
+
+test.each<[string, Case, boolean | undefined]>([
+  ['an empty standby of a watch', { given: { source: 'watch', prefix: ['/a/'] } }, true],
+  ['a pruned standby', { given: { onNonempty: 'prune' }, dest: OCCUPIED }, true],
+  ['a merged standby', { given: { onNonempty: 'merge' } }, undefined],
+  ['a shared cluster', { given: { prefix: ['/a/'] }, dest: { contents: USED } }, undefined],
+  ['a login without the root role', { dest: { contents: undefined } }, undefined],
+  ['a replica', { source: KUBERNETES }, undefined],
+  ['an operator who declines', { given: { compactStandby: false } }, false],
+])('chooses compact-standby for %s', (_, each, expected) => {
+  expect(fileOf(each)['compact-standby']).toBe(expected);
 });
 
 test.each([

@@ -6,6 +6,7 @@ import { isActive, readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import { contextOf } from '../../config/context.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
+import type { Config } from '../../config/options.ts';
 import { requireEndpoints } from '../../config/required.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { compareRevisions, firstRevision, readRevisions } from '../../mirror/guards/revisions.ts';
@@ -65,14 +66,8 @@ export function liftCommand(parent: Command): void {
       await requireStandby(config, destination);
       const revisions = await readRevisions(config, source, destination);
       const { state, text } = compareRevisions(revisions.source, revisions.destination);
-      // The restore compacts, which would cancel every watch that resumes below the target.
-      const target = config.skipCompaction
-        ? revisions.source + 1
-        : firstRevision(revisions.source, undefined);
-      const isDone = state === 'high' || revisions.destination >= target;
-      const commands = isDone
-        ? { save: [], restore: [] }
-        : await commandsFor(config, destination, target, target - revisions.destination);
+      const commands = await planLift(config, destination, revisions);
+      const isDone = commands.save.length === 0;
       const instructions = isDone ? `Nothing to do: ${text}.\n` : formatInstructions(commands);
       printResult(options, { state, commands }, () => instructions);
     });
@@ -84,12 +79,17 @@ async function requireStandby(config: DestinationConfig, client: EtcdClient): Pr
   if (!checkpoints.some(isActive)) for (const each of checkpoints) admitAt(each, 'lift');
 }
 
-async function commandsFor(
-  config: DestinationConfig,
+/** Returns no commands if the standby's revision is high enough. */
+export async function planLift(
+  config: Config,
   client: EtcdClient,
-  target: number,
-  increase: number,
+  { source, destination }: { readonly source: number; readonly destination: number },
 ): Promise<LiftCommands> {
+  // The restore compacts, which would cancel every watch that resumes below the target.
+  const target = config.skipCompaction ? source + 1 : firstRevision(source, undefined);
+  if (compareRevisions(source, destination).state === 'high' || destination >= target)
+    return { save: [], restore: [] };
+  const increase = target - destination;
   const etcdctl = ['etcdctl', ...etcdctlFlags(config, client).map(shellQuote)].join(' ');
   const records = await readLearnerRecords(config, client);
   return {

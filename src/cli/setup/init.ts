@@ -4,6 +4,7 @@ import type { Finding } from '../../base/errors/finding.ts';
 import { printable } from '../../base/util/printable.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
+import { contextOf } from '../../config/context.ts';
 import { type LoadedConfig, loadConfig, loadSettings } from '../../config/load.ts';
 import { type Config, environmentName } from '../../config/options.ts';
 import { completeCommands } from '../../config/suggestions.ts';
@@ -29,6 +30,7 @@ import {
   signingSteps,
 } from './init-certificates.ts';
 import { withAnswers } from './init-questions.ts';
+import { revisionSteps } from './init-revisions.ts';
 import { printFinding, runChecks } from './preflight.ts';
 
 const EXIT_NOT_READY = 3;
@@ -41,7 +43,7 @@ Examples:
     --dest-endpoints=https://10.1.0.1:2379 --dest-pki=standby/etcd --issue-certificates
   etcd-syncer init --renew --config=etcd-syncer.yaml --source-pki=primary/etcd --dest-pki=standby/etcd
 
-Run it on etcd-syncer's host. It changes neither cluster, and only --renew replaces files. It chooses
+Run it on etcd-syncer's host. It changes neither cluster, and overwrites no file of yours. It chooses
 --source, --mode and the options of a promotion, unless they are given. Any option of \`run\` is
 copied to the file, and so are the ETCDCTL_* variables, for the primary.
 
@@ -139,6 +141,8 @@ async function checkAndReport(
   const findings = await runChecks(config, onFinding, facts.source.writeRate);
   const isReady = findings.every(({ state }) => state !== 'error');
   const hasWarnings = findings.some(({ state }) => state === 'warning');
+  const needsLift = isReady && findings.some(({ code }) => code === 'DEST_REVISION_LOW');
+  const context = contextOf(config, stderrLogger(config));
 
   await print([
     isReady
@@ -150,6 +154,7 @@ async function checkAndReport(
     '',
     ...gatewaySteps(config, facts, out),
     '',
+    ...(needsLift ? await revisionSteps(context, facts, out) : []),
     ...nextStep(findings, config, facts.dest, out),
   ]);
   return isReady;

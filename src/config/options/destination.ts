@@ -53,6 +53,13 @@ export const DESTINATION_OPTIONS = {
     commands: COMMANDS_USING.writing,
     appliesTo: APPLIES.mirror,
   },
+  compactStandby: {
+    schema: flag,
+    default: false,
+    help: 'compact a dedicated standby whenever its history has used an eighth of its remaining quota; a shared, rehearsing or promoted cluster is left alone',
+    commands: ['run'],
+    appliesTo: APPLIES.mirror,
+  },
   checkpointPrefix: {
     schema: text.min(1),
     default: '__etcd_syncer__/',

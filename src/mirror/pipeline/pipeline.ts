@@ -31,6 +31,7 @@ import { ApplyLoop } from './apply-loop.ts';
 import { buildDestination, type Destination } from './destination.ts';
 import { OutcomeCounts } from './outcome-counts.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
+import { StandbyCompactor } from './standby-compactor.ts';
 import { StateCommitter } from './state-committer.ts';
 
 /*
@@ -446,6 +447,7 @@ export class Pipeline {
     const done = Promise.all([writer.run(), this.#applying]);
     this.#options.onWriting?.();
     void this.audits.run();
+    if (this.#context.config.compactStandby) void new StandbyCompactor(this.#context, this).run();
     void repeat(() => this.#probeDestination(), PROBE_MS, this.#abort.signal);
     await done;
   }

@@ -130,8 +130,8 @@ async function* checkDestination(
   if (isStandalone && source !== undefined && hasRevisions(config.source))
     yield* await collectFindings(QUOTA_CHECK, () => checkDestinationQuota(options, urls, tls));
   yield* await collectFindings('limits', () => checkRequestLimits(config, source, destination));
-  if (config.source !== 'raft') {
-    const text = `--source=${config.source} does not compact the standby: start its members with --auto-compaction-retention`;
+  if (config.source !== 'raft' && (!config.compactStandby || config.onNonempty === 'merge')) {
+    const text = `--source=${config.source} does not replicate compactions, so the standby will fill up: start its members with --auto-compaction-retention or, if no other writer uses it, set --compact-standby`;
     yield { check: 'compaction', state: 'notice', text };
   }
 }

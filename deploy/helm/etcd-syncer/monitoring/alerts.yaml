@@ -190,8 +190,11 @@ groups:
           runbook: docs/runbooks.md#etcdsyncerlogfull
 
       - alert: EtcdSyncerLogGrowing
-        # Half of the default --log-max-size. Adjust it if you change that option.
-        expr: etcd_syncer_log_bytes{job="etcd-syncer"} > 4 * 1024 * 1024 * 1024
+        # Half of --log-max-size, or of its default for an instance that reports no limit.
+        expr: |
+          etcd_syncer_log_bytes{job="etcd-syncer"} > etcd_syncer_log_max_bytes{job="etcd-syncer"} / 2
+          or (etcd_syncer_log_bytes{job="etcd-syncer"} > 4 * 1024 * 1024 * 1024
+            unless etcd_syncer_log_max_bytes{job="etcd-syncer"})
         for: 5m
         labels: { severity: warning }
         annotations:

@@ -48,12 +48,12 @@ export const DESTINATION_ERRORS = {
     appliesTo: APPLIES.always,
   },
   DEST_NOT_COMPACTED: {
-    what: 'etcd-syncer could not compact the standby after the primary was compacted.',
-    why: "The standby was unreachable, or denied the request: since etcd 3.4.42, 3.5.28, 3.6.9 and 3.7, only the root role may compact. If no compaction succeeds, the standby's database grows until it reaches its quota.",
+    what: 'etcd-syncer could not compact the standby, either after the primary was compacted or for --compact-standby.',
+    why: "The standby was unreachable, or denied the request: since etcd 3.4.42, 3.5.28, 3.6.9 and 3.7, only the root role may compact. --compact-standby also leaves a shared cluster alone. If no compaction succeeds, the standby's database grows until it reaches its quota.",
     action:
-      'If the message says that permission was denied, run `etcdctl user grant-role USER root` at the standby for the user in --dest-user. If the standby was unreachable, no action is needed: the next compaction makes up for this one. Neither case needs a restart.',
+      'If the message says that permission was denied, run `etcdctl user grant-role USER root` at the standby for the user in --dest-user. If the standby was unreachable, no action is needed: the next compaction makes up for this one. Neither case needs a restart. If the standby is shared, start its members with --auto-compaction-retention, and remove --compact-standby.',
     effect: 'reported',
-    appliesTo: ['raft'],
+    appliesTo: APPLIES.mirror,
   },
   DEST_NOSPACE: {
     what: 'The standby is out of space, and rejects replicated writes.',
