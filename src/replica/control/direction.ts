@@ -52,7 +52,7 @@ interface DirectionOptions extends Pick<DirectionParts, 'state' | 'dispatch'> {
   readonly purpose: Purpose;
   readonly start: DirectionStart;
   readonly instances: InstanceList;
-  readonly records: Pick<RecordWatcher, 'locateStandby' | 'sync' | 'store'>;
+  readonly records: Pick<RecordWatcher, 'locateStandby' | 'recoverDirection' | 'sync' | 'store'>;
   readonly promoterHost: PromoterHost;
 }
 
@@ -241,11 +241,13 @@ export class Direction {
   async #findSourceId(): Promise<bigint> {
     const { context } = this;
     this.#reversal = new ReversalHint(context);
-    const identify = () =>
-      identifyRaftSource(context).catch((error: unknown) => {
+    const identify = async () => {
+      await this.#options.records.recoverDirection(context.signal);
+      return await identifyRaftSource(context).catch((error: unknown) => {
         void this.#reversal?.check();
         throw error;
       });
+    };
     const sourceId = await findClusterId(context, identify, context.signal);
     this.#reversal = undefined;
     return sourceId;
@@ -272,8 +274,9 @@ export class Direction {
     const known = planned?.cluster ?? (mayAdopt ? undefined : await find());
     if (known === undefined || (purpose === 'replicate' && isReserved(known))) {
       const locate = (): Promise<void> => records.locateStandby();
+      const recoverDirection = (): Promise<void> => records.recoverDirection(signal);
       const found = { source: this.#source, sourceId, peers, instances, locate, askInstances };
-      const adoption = await findAdoption(context, found);
+      const adoption = await findAdoption(context, { ...found, recoverDirection });
       if (adoption !== undefined) return await this.#planAdoption(adoption);
     }
     const cluster = known ?? (await find());

@@ -42,6 +42,8 @@ interface FindAdoptionOptions {
   /** Makes the configuration have the destination's peer URLs. */
   readonly locate: () => Promise<void>;
   readonly askInstances: () => Promise<void>;
+  /** See `RecordWatcher.recoverDirection`. */
+  readonly recoverDirection: () => Promise<void>;
 }
 
 /**
@@ -84,6 +86,8 @@ async function findOnce(
   if (identity !== undefined) await refuseIfLeft(config.dataDir, identity.memberId);
   const { view, doubt } = stage;
   if (await isPromoted(context, options, view)) return undefined;
+  // The destination may have been down when the source was identified.
+  await options.recoverDirection();
   if (doubt !== undefined) throw doubt;
   try {
     if (config.ha) await followReversal(context, options, view);

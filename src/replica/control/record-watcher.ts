@@ -1,5 +1,6 @@
 import { dirname } from 'node:path';
 import { makeDirectory } from '../../base/util/files.ts';
+import { orAborted } from '../../base/util/or-aborted.ts';
 import { repeat } from '../../base/util/pause.ts';
 import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { switchoverAdvertiseUrls } from '../../config/own-urls.ts';
@@ -17,6 +18,7 @@ import { type InstanceState, isSuperseded } from '../records/precedence.ts';
 import {
   cutOf,
   isSamePlan,
+  NO_SWITCHOVER,
   type SwitchoverPlan,
   type SwitchoverRecord,
 } from '../records/switchover-record.ts';
@@ -24,6 +26,7 @@ import { compareUndo, type UndoRecord } from '../records/undo-record.ts';
 import { isStandbyPromoted } from '../switchover/later-decisions.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import { SwitchoverSync, type SyncHost } from '../switchover/sync.ts';
+import { findReversal } from './find-reversal.ts';
 import type { Operations } from './operations.ts';
 import { isFailoverRequested } from './promoter.ts';
 
@@ -144,6 +147,29 @@ export class RecordWatcher {
   /** See `ClusterObserver.locateStandby`. */
   locateStandby(): Promise<void> {
     return this.#clusters.locateStandby();
+  }
+
+  /**
+   * Records the reversed direction if the data directory is new and the clusters prove it. That stops
+   * the calling direction, so this then rejects with the reason of its `signal`.
+   */
+  async recoverDirection(signal: AbortSignal): Promise<void> {
+    const { store } = this;
+    const { config, logger } = this.#context;
+    if (store.record !== NO_SWITCHOVER || (await config.dataDir.clusterId()) !== undefined) return;
+    const plan = await orAborted(findReversal(store.current, signal), signal);
+    if (plan === undefined) return;
+    const reversal = this.#enqueue(async () => {
+      if (store.record !== NO_SWITCHOVER || this.#phase === 'stopping') return;
+      await store.write(store.reversedBy(plan));
+      logger.info('the clusters have changed roles: continuing in the reversed direction');
+      await this.#host.dispatch({
+        kind: 'record-replaced',
+        isNewDirection: true,
+        wasRunning: false,
+      });
+    });
+    await orAborted(reversal, signal);
   }
 
   /** Brings everything up to date for a new plan, and asks the instances for their part in it. */

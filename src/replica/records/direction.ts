@@ -15,12 +15,7 @@ import {
   knownClustersFile,
   urlsOf,
 } from './known-clusters.ts';
-import {
-  NO_SWITCHOVER,
-  type SwitchoverPlan,
-  type SwitchoverRecord,
-  switchoverFile,
-} from './switchover-record.ts';
+import { NO_SWITCHOVER, type SwitchoverRecord, switchoverFile } from './switchover-record.ts';
 
 /*
  * The configuration file keeps describing the original direction of replication. This file derives
@@ -126,7 +121,7 @@ function addressesOf(config: Config, record: SwitchoverRecord, known: KnownClust
 function withRoles(config: Config, { count, last }: SwitchoverRecord): Config {
   if (last === undefined) return config;
   return {
-    ...(count % 2 === 0 ? config : reversed(config, last)),
+    ...(count % 2 === 0 ? config : reversed(config, last.standby.virtual)),
     dataDir: config.dataDir.afterSwitchovers(count),
     // Clients may have stayed at the old source, and nobody else knows to add a learner to the new.
     forwardWrites: config.forwardsAfterSwitchover,
@@ -134,8 +129,21 @@ function withRoles(config: Config, { count, last }: SwitchoverRecord): Config {
   };
 }
 
+/** Returns options that reach the configured source as a standby, before any record says that it is one. */
+export function withSourceAsStandby(config: Config): Config {
+  return {
+    ...reversed(config, []),
+    sourceEndpoints: config.destEndpoints,
+    sourcePeers: config.standbyPeers,
+    standbyPeers: config.sourcePeers,
+    destEndpoints: config.sourceEndpoints,
+    destUser: undefined,
+    reversedEndpoints: config.sourceEndpoints,
+  };
+}
+
 /** Swaps the other options of the two clusters. The logins stay; see `otherLoginOf`. */
-function reversed(config: Config, { standby: oldStandby }: SwitchoverPlan): Config {
+function reversed(config: Config, formerVirtual: readonly Member[]): Config {
   const sourceTls = tlsFilesOf('source', config);
   const destTls = tlsFilesOf('dest', config);
   const clientTls = hasTlsFiles(destTls) ? destTls : sourceTls;
@@ -158,7 +166,7 @@ function reversed(config: Config, { standby: oldStandby }: SwitchoverPlan): Conf
     switchoverAdvertisePeerUrls:
       config.ha || config.standbyAdvertisePeerUrls.length > 0
         ? [...standbyAdvertiseUrls(config)]
-        : inferAdvertiseUrls(config.standbyListenPeerUrls, oldStandby.virtual),
+        : inferAdvertiseUrls(config.standbyListenPeerUrls, formerVirtual),
   };
 }
 

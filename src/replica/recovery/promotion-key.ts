@@ -16,7 +16,7 @@ import { decodePromotionKey, type PromotionKey, promotionKeyOf } from '../record
  */
 
 /** Returns undefined if the cluster has no such key of its own, or it cannot be read. */
-async function readPromotionKey(
+export async function readPromotionKey(
   context: Context,
   options: ClientPortsOptions,
 ): Promise<PromotionKey | undefined> {

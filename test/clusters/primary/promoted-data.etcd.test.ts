@@ -102,7 +102,7 @@ longTest(
   },
 );
 
-longTest('an empty data directory at a reversed pair is told to swap the options', async () => {
+longTest('an empty data directory at a reversed pair waits for the standby', async () => {
   await using pair = await replicating();
   const { source, syncer, command } = pair;
   await command(['switchover', '--yes']);
@@ -110,9 +110,9 @@ longTest('an empty data directory at a reversed pair is told to swap the options
   await rm(syncer.dataDir, { recursive: true });
   await source.members[0]?.stop('SIGKILL');
   syncer.start();
-  await until(() => syncer.output.includes('swap the'), 'the advice');
+  await until(() => syncer.output.includes('reverses the direction'), 'the advice');
   const refusal = await command([...FAILOVER, '--dry-run'], 3);
-  expect(refusal).toContain('swap the');
+  expect(refusal).toContain('reverses the direction');
   expect(refusal).not.toContain('--standby-only');
 });
 

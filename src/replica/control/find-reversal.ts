@@ -1,0 +1,114 @@
+import { errorText } from '../../base/errors/errors.ts';
+import type { Member } from '../../base/model/changes.ts';
+import type { Context } from '../../config/context.ts';
+import { standbyFilesOf } from '../../config/load.ts';
+import {
+  advertiseUrls,
+  standbyAdvertiseUrls,
+  switchoverAdvertiseUrls,
+} from '../../config/own-urls.ts';
+import { type ClusterView, fetchMembers } from '../../transport/discovery.ts';
+import { hasPublished } from '../cluster/attributes.ts';
+import { fetchInstance } from '../cluster/instance-info.ts';
+import { isOwn } from '../cluster/own-members.ts';
+import { isVirtual } from '../cluster/standby-cluster.ts';
+import { withStandbyPeers } from '../membership/locate-standby.ts';
+import { openPeerClient } from '../peer/peer-client.ts';
+import { withSourceAsStandby } from '../records/direction.ts';
+import { urlsOf } from '../records/known-clusters.ts';
+import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
+import { sourceIn } from '../recovery/members.ts';
+import { readPromotionKey } from '../recovery/promotion-key.ts';
+import { settle } from '../recovery/survey.ts';
+
+/*
+ * Recovers the direction of a pair whose data directories were lost while its roles were reversed.
+ * Both clusters must prove it: the configured standby has etcd-syncer's learner, and the configured
+ * source follows that cluster, or did until its promotion.
+ */
+
+/**
+ * Returns a plan that stands for the lost switchover; undefined without proof. Changes nothing.
+ *
+ * @param context in the configured direction
+ */
+export async function findReversal(
+  context: Context,
+  signal: AbortSignal,
+): Promise<SwitchoverPlan | undefined> {
+  const { config, logger } = context;
+  try {
+    const standby = await listStandby(context);
+    // The learner may have no name, but unlike an etcd server it never has client URLs.
+    const learner = standby.members.find(member => member.isLearner && !hasPublished(member));
+    if (learner === undefined || standby.members.some(isVirtual)) return undefined;
+    const reversed = { ...context, config: withSourceAsStandby(config) };
+    const source = await listStandby(reversed);
+    const isProven = source.members.some(isVirtual)
+      ? sourceIn(source.members) === standby.clusterId &&
+        (await awaitsThisInstance(reversed, source, signal))
+      : await wasPromoted(reversed, source, standby.clusterId, learner);
+    if (!isProven) return undefined;
+    return {
+      source: planned(source, learner, switchoverAdvertiseUrls(config)),
+      standby: planned(standby, learner, standbyAdvertiseUrls(config)),
+      termLimit: 0,
+    };
+  } catch (error) {
+    // The start goes on in the configured direction, and reports a cluster that does not respond.
+    logger.debug({ reason: errorText(error) }, 'could not check for reversed roles');
+    return undefined;
+  }
+}
+
+async function listStandby(context: Context): Promise<ClusterView> {
+  const { config, logger } = await withStandbyPeers(context);
+  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  return await Promise.any(config.standbyPeers.map(url => fetchMembers(peers.http, url)));
+}
+
+/**
+ * Each cluster has its own ports for virtual members, so endpoints that were swapped by mistake do not
+ * pass. Another running instance has the real record, and sends it.
+ */
+async function awaitsThisInstance(
+  { config, logger }: Context,
+  { clusterId, members }: ClusterView,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const virtual = members.filter(isVirtual);
+  if (!virtual.some(member => isOwn(member, standbyAdvertiseUrls(config)))) return false;
+  if (!config.ha) return true;
+  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  const asked = urlsOf(virtual, 'peerUrls').map(url =>
+    fetchInstance(peers.http, url, clusterId, signal),
+  );
+  return (await settle(asked)).values.length === 0;
+}
+
+/** Any host may fail back, but only the learner's own continues a rehearsal. */
+async function wasPromoted(
+  context: Context,
+  view: ClusterView,
+  sourceId: bigint,
+  learner: Member,
+): Promise<boolean> {
+  const { config, logger } = context;
+  using peers = await openPeerClient(standbyFilesOf(config), logger);
+  const members = view.members.filter(hasPublished);
+  const key = await readPromotionKey(context, { members, http: peers.http, peerTls: peers.tls });
+  if (key?.source !== sourceId) return false;
+  return key.kind !== 'rehearsal' || isOwn(learner, advertiseUrls(config));
+}
+
+/** Only the URLs of removed members are still read, so those members borrow the learner's ID. */
+function planned(
+  { clusterId, members }: ClusterView,
+  learner: Member,
+  virtualUrls: readonly string[],
+): PlannedCluster {
+  const removed = { ...learner, isLearner: false, peerUrls: virtualUrls };
+  const [first = removed, ...others] = members.filter(isVirtual);
+  const real = members.filter(member => !(member.isLearner || isVirtual(member)));
+  return { clusterId, real, virtual: [first, ...others], learner };
+}

@@ -1,0 +1,84 @@
+// @module-tag ci
+// @module-tag data-safety
+
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { expect, test } from 'vitest';
+import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
+import type { EtcdCluster } from '../../kit/cluster.ts';
+import { longTest } from '../../kit/long.ts';
+import { Program } from '../../kit/program.ts';
+import { until } from '../../kit/until.ts';
+import { run, startPair } from '../../replication/rehearsal-kit.ts';
+
+const SWITCHOVER = ['switchover', '--yes'];
+
+/** A pair that has lost every data directory. */
+async function lostPair({ isReversed = true, count = 1 } = {}) {
+  const flags = ['--mode=replica', '--after-promote', `--ha=${count > 1}`];
+  const pair = await startPair(flags, count);
+  await run(pair.source, 'put a 1');
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  for (const other of pair.instances.slice(1)) {
+    other.start();
+    await other.until(({ ha }) => ha?.standby?.warm === true);
+  }
+  if (isReversed) await pair.command(SWITCHOVER);
+  await Promise.all(pair.instances.map(each => each.kill()));
+  for (const { dataDir } of pair.instances) await rm(dataDir, { recursive: true });
+  return pair;
+}
+
+async function expectReplication(from: EtcdCluster, to: EtcdCluster, key: string): Promise<void> {
+  await run(from, `put ${key} 1`);
+  await until(async () => (await to.etcdctl(['get', key, '--consistency=s'])) !== '', key);
+}
+
+test('a new data directory finds the reversed direction, and can switch back', async () => {
+  await using pair = await lostPair();
+  pair.syncer.start();
+  await expectReplication(pair.standby, pair.source, 'reversed');
+  await pair.syncer.caughtUp();
+  await pair.command(SWITCHOVER);
+  await expectReplication(pair.source, pair.standby, 'back');
+});
+
+longTest('two new data directories find the reversed direction', async () => {
+  await using pair = await lostPair({ count: 2 });
+  for (const each of pair.instances) each.start();
+  await expectReplication(pair.standby, pair.source, 'reversed');
+  for (const each of pair.instances)
+    await each.until(({ phase, ha }) => phase === 'replicating' || ha?.standby?.warm === true);
+});
+
+longTest('a reversed pair fails back with its usual options after the loss of a site', async () => {
+  await using pair = await lostPair();
+  const { source, standby, syncer } = pair;
+  await standby.members[0]?.stop('SIGKILL');
+  const peers = `--standby-peers=${source.members[0]?.peerUrl}`;
+  await using promote = new Program([
+    'promote',
+    '--mode=replica',
+    '--standby-only',
+    '--accept-loss',
+    '--yes',
+    peers,
+  ]);
+  expect(await promote.exited(), promote.stderr).toBe(0);
+  syncer.start();
+  await until(() => syncer.output.includes('STANDBY_UNREACHABLE'), 'the first attempt');
+  standby.members[0]?.start();
+  await standby.ready();
+  await syncer.until(({ phase }) => phase === 'promoted');
+  await pair.command(['failback', '--yes']);
+  await expectReplication(source, standby, 'back');
+});
+
+longTest('endpoints that are swapped by mistake reverse nothing', async () => {
+  await using pair = await lostPair({ isReversed: false });
+  const { source, standby, syncer } = pair;
+  syncer.start([`--source-endpoints=${standby.endpoints}`, `--dest-endpoints=${source.endpoints}`]);
+  await until(() => /identify the source|ADOPTION_|SOURCE_/.test(syncer.output), 'the refusal');
+  expect(existsSync(new DataDir(syncer.dataDir).switchover)).toBe(false);
+});
