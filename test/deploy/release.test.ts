@@ -49,7 +49,7 @@ describe('the version', () => {
     'deploy/kubernetes/README.md',
     'deploy/kubernetes/base/stateful-set.yaml',
   ])('is current in %s', path => {
-    const named = readText(path).match(/(?<=etcd-syncer[-_:]|newTag: )\d+\.\d+\.\d+/g);
+    const named = readText(path).match(/(?<=etcd-syncer[-_:]|newTag: |download\/v)\d+\.\d+\.\d+/g);
     expect(new Set(named)).toEqual(new Set([VERSION]));
   });
 

@@ -42,6 +42,16 @@ test('the page gets the edited command, and shows where output is omitted', asyn
   expect(read()).toBe(block(['$ seq 4', '...', '3', '...']));
 });
 
+test('long sentences are wrapped, but long words and commands are not', async () => {
+  const word = 'x'.repeat(120);
+  const command = `  etcd-syncer undo --key=${word}`;
+  const print = `$ echo see ${word}; echo '${command}'`;
+  const { guide, shell, read } = open(block([print]));
+  await guide.run('step', shell);
+  guide.finish(true);
+  expect(read()).toBe(block([print, 'see', `  ${word}`, command]));
+});
+
 test.each([
   ['a command fails', block(['$ false | cat', '$ true']), 0, 'exit code 1'],
   ['a line of a script fails', block(['false', 'true'], 'sh'), 0, 'exit code 1'],

@@ -18,6 +18,9 @@ const BLOCK = /^(( *)<!-- run: (\S+) -->\n+\2```(console|sh)\n)(.*?)(?=^\2```$)/
 /** Matches a command with its continuation lines, and with any here-document. */
 const COMMAND = /(?<=^\$ )(?:.*\\\n)*(?:.*<<'?(\w+)'?.*\n(?:.*\n)*?\1$|.*)/gm;
 
+/** A page does not wrap its code blocks, as a terminal would. */
+const COLUMNS = 110;
+
 export class Guide {
   readonly #path: string;
   /** The new contents of each block that has run. */
@@ -84,7 +87,15 @@ function shown(output: string, excerpt: RegExp = /^/): string {
   return output
     .trimEnd()
     .split('\n')
-    .map(line => (excerpt.test(line) ? `${line.trimEnd()}\n` : '...\n'))
+    .map(line => (excerpt.test(line) ? `${wrap(line.trimEnd())}\n` : '...\n'))
     .join('')
     .replaceAll(/^(?:\.\.\.\n)+/gm, '...\n');
+}
+
+/** Breaks a long line between words, and indents the rest. A suggested command stays in one line. */
+function wrap(line: string, indent = `${/^ */.exec(line)?.[0]}  `): string {
+  const at = line.lastIndexOf(' ', COLUMNS);
+  const isCommand = /^ +etcd(?:-syncer|ctl|utl)(?: [a-z]+)* --/.test(line);
+  if (line.length <= COLUMNS || at <= indent.length || isCommand) return line;
+  return `${line.slice(0, at).trimEnd()}\n${wrap(indent + line.slice(at + 1), indent)}`;
 }

@@ -1,0 +1,16 @@
+// The parts of long outputs that the guides show.
+import type { BlockOptions } from '../kit/guide.ts';
+
+/** The three answers with which `status` begins. */
+export const ANSWERS: BlockOptions = { excerpt: /^(Primary|Standby's data|Can fail over| {15}) / };
+
+/** The result of a failback or switchover, without its plan and its progress. */
+export const RESULT: BlockOptions = {
+  excerpt: /^(\w+ complete|Saved |Watches |Restart |Set this | +--initial-cluster)/,
+};
+
+/** The tutorial shows only whether a role change has succeeded, and what etcdctl prints. */
+export const HEADLINE: BlockOptions = {
+  excerpt:
+    /^(\w+ complete|Rehearsal started|The standby (is writable|has caught)|Saved \d|Confirmed|\S+$)/,
+};
