@@ -66,7 +66,8 @@ export function fromStandby(
       surveying ??= findClients(context, status, signal);
       const clients = await surveying;
       const { mirror, skipEffect } = promotion;
-      const named = withRestarts(status, { request, mirror, skipEffect }, clients);
+      const isWatch = context.config.source === 'watch';
+      const named = withRestarts(status, { request, mirror, skipEffect }, clients, isWatch);
       const warnings = named.warnings.map(warning => ({
         ...warning,
         text: completeEtcdctl(warning.text, context.config, false),
@@ -88,14 +89,18 @@ async function findClients(
 ): Promise<Clients> {
   const { config, logger } = context;
   const isReplica = config.mode === 'replica';
+  const known = (await clientsFile(context).load())?.clients ?? UNEXAMINED;
   using access = new PairAccess(context, isReplica ? openStandbyClient : undefined);
   try {
-    if (status.error === undefined && !(isReplica && status.dry_run))
-      return await access.use('destination', client => readClients(client, config), signal);
+    if (status.error === undefined && !(isReplica && status.dry_run)) {
+      const found = await access.use('destination', client => readClients(client, config), signal);
+      // Only a comparison with the primary could renew this.
+      return { ...found, rejection: known.rejection };
+    }
   } catch (error) {
     logger.info({ reason: errorText(error) }, 'could not survey the clients');
   }
-  return (await clientsFile(context).load())?.clients ?? UNEXAMINED;
+  return known;
 }
 
 function createPromotion(

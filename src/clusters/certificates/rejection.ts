@@ -52,7 +52,8 @@ function needsOf(primary: readonly MemberTls[]): Need[] {
     ...caFiles.map<Need>(file => ({
       isMetBy: ({ isTrustedBy }) => isTrustedBy?.[file],
       reason: `has a certificate that is not trusted by ${file}`,
-      remedy: "issue the standby's server certificates from the primary's CA",
+      remedy:
+        "issue the standby's server certificates from the primary's CA (which --dest-cacert must then trust)",
     })),
     {
       isMetBy: ({ acceptsAnonymous }) => acceptsAnonymous,

@@ -82,7 +82,7 @@ export function withRestarts(
   status: PromotionStatus,
   promotion: Pick<Promotion, 'request' | 'keepsHistory' | 'resumedGrace' | 'mirror' | 'skipEffect'>,
   clients: Clients,
-  isWatch = false,
+  isWatch: boolean,
 ): PromotionStatus {
   const { mirror, keepsHistory, resumedGrace, skipEffect } = promotion;
   const wasFinished = status.promoted_before && resumedGrace === undefined;
