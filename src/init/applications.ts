@@ -31,7 +31,7 @@ export function mirrorCosts({ contents, usage }: Source): string[] {
     tokens === 'jwt' && 'older clients may need a restart if both clusters sign JWTs with one key',
     revision > FEW_REVISIONS &&
       `the standby may stay below revision ${formatCount(revision)}, where watchers miss events`,
-    !hasKeys && 'the applications that this empty source gets later may need a restart',
+    !hasKeys && 'the applications that this empty primary gets later may need a restart',
   ].filter(cost => cost !== false);
 }
 
@@ -49,7 +49,7 @@ export function choosePromotion(facts: Facts): Choice[] {
   }
   if (usage === undefined) {
     const reason =
-      "The source's clients could not be surveyed: choose the options in docs/promotion.md.";
+      "The primary's clients could not be surveyed: choose the options in docs/promotion.md.";
     return [{ reason, settings: {} }];
   }
   const { given, config } = facts;
@@ -112,7 +112,7 @@ function chooseWatches({ registrations }: ClientSurvey, isEmpty: boolean, config
       'No registration was found, so a failover compacts, and watchers must list again. If yours do not, set skip-compaction.';
     return { reason, settings: {} };
   }
-  const later = isEmpty ? ' Remove this if Kubernetes will use the source.' : '';
+  const later = isEmpty ? ' Remove this if Kubernetes will use the primary.' : '';
   return {
     reason: `Watches continue through a failover, because many consumers of a registry never list again. One may keep a write that was lost.${later}`,
     settings: { skipCompaction: true },

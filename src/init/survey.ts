@@ -7,6 +7,7 @@ import { surveyClients } from '../clusters/clients/survey.ts';
 import { readTokenKind } from '../clusters/clients/tokens.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../clusters/kubernetes.ts';
+import { detectManager } from '../clusters/manager.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf, sourceFilterOf } from '../config/key-filter.ts';
 import type { Side } from '../config/load.ts';
@@ -19,7 +20,6 @@ import { readHeader } from '../etcd/client/header.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { hasKeysUnder } from '../etcd/client/prefix.ts';
 import { maxRequestBytes, maxTxnOps } from '../etcd/client/request-limits.ts';
-import { detectManager } from '../learner/membership/learner-promoted.ts';
 import { listMembers } from '../learner/membership/source-members.ts';
 import { checkDestinationContents } from '../mirror/preflight/destination.ts';
 import { measureWriteRate, type WriteRate } from '../preflight/write-rate.ts';
@@ -54,7 +54,7 @@ async function readUsage(
     const isKubernetes = await hasKubernetesKeys(client, sourceFilterOf(config));
     return { ...survey, isKubernetes, tokens: await readTokenKind(client) };
   } catch (error) {
-    logger.error({ reason: errorText(error) }, "could not survey the source's clients");
+    logger.error({ reason: errorText(error) }, "could not survey the primary's clients");
     return undefined;
   }
 }

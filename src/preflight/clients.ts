@@ -3,10 +3,10 @@ import { type Finding, ok, unknown, warning } from '../base/errors/finding.ts';
 import { probeClientTrust } from '../clusters/certificates/client-trust.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import { hasEncryptedSecrets, hasKubernetesKeys } from '../clusters/kubernetes.ts';
+import { detectManager } from '../clusters/manager.ts';
 import type { Context } from '../config/context.ts';
 import { sourceFilterOf } from '../config/key-filter.ts';
 import { unlessDenied } from '../etcd/client/grpc-errors.ts';
-import { detectManager } from '../learner/membership/learner-promoted.ts';
 
 const TRUST_CHECK = 'client trust';
 const KUBERNETES_CHECK = 'Kubernetes';
@@ -54,7 +54,7 @@ function describeFilesToCopy(manager: string | undefined, isEncrypted: boolean):
     rancher === undefined
       ? "etcd's CA (pki/etcd/ca.*), the cluster CA (pki/ca.*), the service account key (pki/sa.*), the front proxy's CA (pki/front-proxy-ca.*) and any encryption configuration"
       : `/var/lib/rancher/${rancher.toLowerCase()}/server/token, without which ${rancher} cannot decrypt its CAs and keys`;
-  const copy = `the standby's site needs files that etcd does not hold. Copy ${files}: see docs/2-set-up/kubernetes.md`;
+  const copy = `the standby's site needs files that etcd does not hold. Copy ${files}: see docs/2-set-up/kubernetes.md#copy-the-keys`;
   const encrypted =
     "secrets are encrypted: an API server at the standby's site can read them only with the primary's --encryption-provider-config, and with access to any KMS that it names";
   return isEncrypted ? [copy, encrypted] : [copy];

@@ -332,7 +332,7 @@ describe("the source's applications", () => {
     ['sign JWTs with one key', { usage: { ...using().usage, tokens: 'jwt' } }, 'replica', GRACE],
     ['simple tokens may hang', { usage: { ...using().usage, tokens: 'simple' } }, 'replica', GRACE],
     ['revision 5,000,000', { ...using(), contents: { ...USED, revision: 5e6 } }, 'replica', GRACE],
-    ['empty source', { ...using(), contents: EMPTY }, 'replica', { ...GRACE, ...WATCHES }],
+    ['empty primary', { ...using(), contents: EMPTY }, 'replica', { ...GRACE, ...WATCHES }],
     ['Kubernetes must list again', { ...using(PROVIDER), ...KUBERNETES }, 'replica', {}],
   ])('%s', (reason, source, mode, options) => {
     expect([fileOf({ source }).mode, optionsOf({ source })]).toEqual([mode, options]);

@@ -4,6 +4,7 @@ import { type Finding, failed, ok, unknown, warning } from '../../base/errors/fi
 import { ROOT } from '../../base/model/auth.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
+import { detectManager } from '../../clusters/manager.ts';
 import type { HaConfig } from '../../config/options/ha.ts';
 import type { LearnerConfig } from '../../config/options/learner.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
@@ -14,7 +15,6 @@ import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 import { findCluster, verifySameCluster } from '../membership/learner-member.ts';
 import { refuseEtcdServer } from '../membership/learner-plan.ts';
-import { detectManager } from '../membership/learner-promoted.ts';
 import type { SourceAccess } from '../membership/source-access.ts';
 import { addCommand, ownMember } from '../membership/source-members.ts';
 
