@@ -8,10 +8,10 @@ import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { findKeys } from '../audit/leftovers.ts';
-import { readQuota } from '../rehearsal/make-room.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import type { Destination } from './destination.ts';
 import { HistoryBudget, type Usage } from './history-budget.ts';
+import { readQuota } from './read-quota.ts';
 
 const POLL_MS = 1_000;
 const RETRY_MS = 30_000;
@@ -78,7 +78,7 @@ export class StandbyCompactor {
     const status = await this.#pipeline.destination.client.status();
     const atMs = performance.now();
     if (this.#quota === undefined || atMs - this.#quota.atMs >= QUOTA_MS)
-      this.#quota = { bytes: await readQuota({ context: this.#context }, status), atMs };
+      this.#quota = { bytes: await readQuota(this.#context, status), atMs };
     const bytes = toNumber(status.dbSizeInUse);
     return { revision, bytes, quotaBytes: assumedQuota({ bytes, quotaBytes: this.#quota.bytes }) };
   }

@@ -3,7 +3,7 @@ import { assumedQuota } from '../../download/transfer-limit.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { isCompacted } from '../../etcd/client/is-compacted.ts';
-import { readQuota } from '../rehearsal/make-room.ts';
+import { readQuota } from '../pipeline/read-quota.ts';
 
 /* What a mirror's promotion has to check under --skip-compaction. */
 
@@ -14,7 +14,7 @@ const HEADROOM_BYTES = 256 * 1024 ** 2;
 export async function isNearQuota(context: Context, client: EtcdClient): Promise<boolean> {
   const status = await client.status();
   const bytes = toNumber(status.dbSizeInUse);
-  const quotaBytes = await readQuota({ context }, status);
+  const quotaBytes = await readQuota(context, status);
   return bytes + HEADROOM_BYTES > assumedQuota({ bytes, quotaBytes });
 }
 

@@ -3,13 +3,12 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { disarm, shrinkTo, TIGHT, targetBytes } from '../../clusters/free-quota.ts';
 import { TestKeys } from '../../clusters/test-keys.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
-import { DatabaseSizes } from '../../download/database-sizes.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { toId, toNumber } from '../../etcd/client/int64.ts';
+import { toNumber } from '../../etcd/client/int64.ts';
 import { Maintenance } from '../../etcd/client/maintenance.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
-import { reverseConfig } from '../failback/reverse-options.ts';
 import { faultIn } from '../guards/destination-health.ts';
+import { readQuota } from '../pipeline/read-quota.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import { type PromotedStandby, passGuard } from './evidence.ts';
 
@@ -46,7 +45,7 @@ export async function makeRoom(standby: PromotedStandby): Promise<void> {
   const status = await client.status();
   const hasAlarm = faultIn(status)?.code === 'DEST_NOSPACE';
   const bytes = toNumber(status.dbSize);
-  const knownQuota = await readQuota(standby, status);
+  const knownQuota = await readQuota(context, status);
   const quota = knownQuota ?? (hasAlarm ? bytes : Number.POSITIVE_INFINITY);
   const isFull = hasAlarm || bytes > FULL * quota;
   // A compaction also takes the history of other tenants.
@@ -67,20 +66,6 @@ export async function makeRoom(standby: PromotedStandby): Promise<void> {
   if (hasAlarm && remaining > FULL * quota)
     throw full("discarding the test's keys frees too little");
   await disarm(client);
-}
-
-export async function readQuota(
-  { context }: Pick<PromotedStandby, 'context'>,
-  { header, dbSizeQuota }: pb.StatusResponse,
-): Promise<number | undefined> {
-  if (Number(dbSizeQuota) > 0) return Number(dbSizeQuota);
-  const sizes = await DatabaseSizes.open({ ...context, config: reverseConfig(context.config) });
-  try {
-    const [size] = await sizes.read([{ id: toId(header?.member_id), clientUrls: [] }]);
-    return size?.quotaBytes;
-  } finally {
-    sizes.close();
-  }
 }
 
 function testKeysOf({ context, client, checkpoint, signal }: PromotedStandby): TestKeys {
