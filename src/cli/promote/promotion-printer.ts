@@ -106,7 +106,9 @@ export class PromotionPrinter implements Disposable {
 
   #reportEarly(report: ReportPrinter, promotion: PromotionStatus, nowMs: number): void {
     const isDue = nowMs - (this.#openedMs ?? nowMs) >= REPORT_DELAY_MS;
-    if (!isDue || this.#hasInterimReport || promotion.dry_run || promotion.error) return;
+    const { dry_run, rehearsal, error, promoted_before, step } = promotion;
+    const canWait = dry_run || rehearsal || error || (promoted_before && step === 'done');
+    if (!isDue || canWait || this.#hasInterimReport) return;
     this.#hasInterimReport = true;
     report.printInterim(promotion);
   }

@@ -72,7 +72,8 @@ export class Drain {
     const first = await this.#askSource(signal);
     this.#isSourceReachable = first !== undefined;
     if (first === undefined && !acceptLoss) {
-      const text = 'the primary did not respond with its commit index';
+      const text =
+        'the primary did not respond with its commit index; if it is down for good, use --accept-loss';
       throw this.#options.recordBlocker(new SyncerError('PROMOTE_SOURCE_SILENT', text));
     }
     this.#options.enter('draining');

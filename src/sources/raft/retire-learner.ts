@@ -55,7 +55,8 @@ export async function retireLearner(
     // The request continues in the background.
     if (signal.aborted) return { text: manualRemovalAdvice(id), missed: undefined };
     const { code, message } = toSyncerError(error);
-    logger.warn(
+    // Expected in a failover. The promotion's report says what is left to do.
+    logger.info(
       { code, reason: message, member_id: id },
       "could not remove the learner through the source's client API",
     );
@@ -106,5 +107,5 @@ async function removeByProposal(
 }
 
 function manualRemovalAdvice(id: string): string {
-  return `${id} may still be a member of the source: if the source comes back and still lists it, run \`etcdctl member remove ${id}\` against it`;
+  return `${id} may still be a member of the old primary: if that comes back and still lists it, run \`etcdctl member remove ${id}\` against it`;
 }

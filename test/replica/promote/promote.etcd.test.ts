@@ -120,10 +120,11 @@ test('promotion with a dead source requires --accept-loss', async () => {
   expect(foreign.stderr).toContain('CONFIG_INVALID');
   await pair.source.members[0]?.stop('SIGKILL');
   const refused = await promote(pair);
-  expect(refused.stdout).toContain('PROMOTE_SOURCE_SILENT');
+  expect(refused.stdout).toMatch(/PROMOTE_SOURCE_SILENT.*--accept-loss/);
   const { revision } = await pair.hashOf(pair.members[0]?.clientUrl ?? '');
   const done = await promote(pair, '--accept-loss');
-  expect(done.stdout).toContain('may be missing');
+  expect(done.stdout).toMatch(/may be missing.*Switch clients[^\n]*\n$/s);
+  expect(done.stderr).not.toMatch(/ \w+=/);
   expect(await pair.ctl(['put', 'b', '2'])).toBe('OK\n');
   expect(await pair.ctl(['get', 'a', '--print-value-only'])).toBe('1\n');
   // A revision that the source may have issued must not be valid at the standby.
