@@ -6,11 +6,11 @@ export const ANSWERS: BlockOptions = { excerpt: /^(Primary|Standby's data|Can fa
 
 /** The result of a failback or switchover, without its plan and its progress. */
 export const RESULT: BlockOptions = {
-  excerpt: /^(\w+ complete|Saved |Watches |Restart |Set this | +--initial-cluster)/,
+  excerpt: /^(\w+ complete|Switch |Saved |Watches |Restart |Set this | +--initial-cluster)/,
 };
 
 /** The tutorial shows only whether a role change has succeeded, and what etcdctl prints. */
 export const HEADLINE: BlockOptions = {
   excerpt:
-    /^(\w+ complete|Rehearsal started|The standby (is writable|has caught)|Saved \d|Confirmed|\S+$)/,
+    /^(\w+ complete|Rehearsal started|The standby has caught|Confirmed|[\w/]+$)/,
 };

@@ -28,11 +28,12 @@ test('the commands of the tutorial do what it says', async () => {
   expect(await guide.run('end-rehearsal', shell, HEADLINE)).toContain('/config/color\nblue\n');
 
   expect(await guide.run('refusal', shell, { exitCode: 3 })).toContain('PROMOTE_SOURCE_SILENT');
-  await guide.run('failover', shell);
+  await guide.run('failover', shell, { excerpt: /^Promoted|^Possible loss|primary now/ });
   expect(await guide.run('after-failover', shell)).toContain('attached keys([/services/web/1])');
 
   expect(await guide.run('failback', shell, HEADLINE)).toContain('/config/color\ngreen\n');
-  expect(await guide.run('switchover', shell, HEADLINE)).toContain('/config/color\nred\n');
+  const swapped = await guide.run('switchover', shell, { excerpt: /^(Switchover|Primary) / });
+  expect(swapped).toMatch(/^Primary +east/m);
 
   await guide.run('clean-up', shell);
   expect(await shell.run('ls -A')).toBe('');
