@@ -3,7 +3,7 @@ import { type ClientRequest, type IncomingMessage, request } from './http.ts';
 
 /* The parts of @grpc/grpc-js that replica mode uses. A call is one request of http.ts. */
 
-export const { status, connectivityState } = grpc;
+export const { status, connectivityState, experimental } = grpc;
 export const credentials = { createInsecure: (): undefined => undefined };
 
 export class Metadata extends Map<string, string> {}

@@ -48,6 +48,8 @@ export class Ballast {
   readonly release = nothing;
 }
 
+export { isIP } from 'node:net';
+
 /** Of node:net, for the ports that a rehearsal holds. */
 export function createServer(onConnection: () => void): unknown {
   return http.createServer().on('connection', onConnection);
