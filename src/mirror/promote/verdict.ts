@@ -6,6 +6,7 @@ import { findOptionBlockers } from '../../server/promotion/option-blockers.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import {
+  NOT_APPLIED,
   type PromotionFacts,
   type PromotionIssue,
   type PromotionRequest,
@@ -214,7 +215,7 @@ function lossWarnings(
   // --standby-only records entry 0 if the position is unknown.
   if (count > 0 && !areOtherTenants && endedAt !== 0) {
     found.push({
-      text: `entries ${(endedAt ?? committed) + 1} to ${received} were received but not applied: they are not known to be committed, or arrived after replication ended`,
+      text: `entries ${(endedAt ?? committed) + 1} to ${received} ${NOT_APPLIED}`,
     });
   }
   return found;

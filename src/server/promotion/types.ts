@@ -88,6 +88,9 @@ export interface PromotionIssue {
 
 /** Begins the warning about a failover's loss in mirror mode. A report states that loss only once. */
 export const UNSENT_WRITES = 'any writes that the primary acknowledged but never sent are lost';
+/** Follows the range of entries in the warning about them. */
+export const NOT_APPLIED =
+  'were received but not applied: they are not known to be committed, or arrived after replication ended';
 
 export interface PromotionVerdict {
   readonly ready: boolean;

@@ -9,6 +9,7 @@ import {
 import { CLOSED } from '../../../clusters/primary/record.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
 import { MAY_KEEP_LOST_WRITES } from '../../promotion/skip-compaction.ts';
+import { NOT_APPLIED, UNSENT_WRITES } from '../../promotion/types.ts';
 import { describeChangedKeys } from '../fields/audit-status.ts';
 import {
   describeHold,
@@ -53,11 +54,7 @@ const FEW_REVISIONS = 2_000;
 const PROMOTION_BYTES = RESERVE_BYTES + 16 * 1024 ** 2;
 
 /** Parts of the warnings that any failover may have. The overview gives the possible loss. */
-const ACCEPTED_COSTS = [
-  'acknowledged but never sent',
-  'received but not applied',
-  MAY_KEEP_LOST_WRITES,
-];
+const ACCEPTED_COSTS = [UNSENT_WRITES, NOT_APPLIED, MAY_KEEP_LOST_WRITES];
 const KEY_PROBLEMS = ['STANDBY_DIFFERS', 'STANDBY_UNCOMPARED'];
 const FORWARDING_PROBLEMS = ['STANDBY_KEEPALIVES', 'STANDBY_INDEX_GAP'];
 
