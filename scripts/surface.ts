@@ -110,9 +110,12 @@ export async function listCommands(
     exitCodes: [...codes.matchAll(/\b(\d):/g)].map(([, code = '']) => code),
   };
   const below = [...listed.matchAll(/^ {2}([a-z][a-z-]*)/gm)]
-    .filter(([, name]) => name !== 'help')
-    .map(([, name = '']) => listCommands(program, [...names, name]));
-  return Object.assign({ [names.join(' ')]: own }, ...(await Promise.all(below)));
+    .map(([, name = '']) => name)
+    .filter(name => name !== 'help');
+  const commands = { [names.join(' ')]: own };
+  // One at a time: a process for every command would starve the tests that run meanwhile.
+  for (const name of below) Object.assign(commands, await listCommands(program, [...names, name]));
+  return commands;
 }
 
 /**

@@ -82,7 +82,7 @@ describe(`the surface of release ${released.commit} is kept`, () => {
       return gone.map(item => `${name}: ${item}`);
     });
     expect(losses).toEqual([]);
-  }, 120_000);
+  }, 300_000);
 
   test('HTTP routes of every configuration', async () => {
     const routes = await listRoutes(MAIN);
