@@ -92,7 +92,7 @@ test('status and log-level work over HTTPS with a token or a client certificate'
   await expect.poll(() => lines().length, { timeout: 60_000 }).toBeGreaterThan(2);
   for (const line of lines())
     expect(line).toMatch(
-      /^20\S+Z {2}(\S.*: {2})?\S+ {2}failover: \w+ {2}NOT connected to the source/,
+      /^20\S+Z {2}(\S.*: {2})?\S+ {2}failover: \w+ {2}NOT connected to the primary/,
     );
 
   // The process may be restarted, so `status --watch` reports the outage and keeps running.

@@ -38,7 +38,7 @@ describe('promotion from ZooKeeper', () => {
     await pair.syncer.caughtUp();
     await pair.destination.etcdctl(['put', '/a', 'changed']);
     const flags = [`--data-dir=${pair.syncer.dataDir}`, ...pair.args];
-    await using program = new Program(['promote', '--check', '--dry-run', ...flags]);
+    await using program = new Program(['promote', '--check', '--dry-run', '--json', ...flags]);
     await program.exited();
     expect(program.stdout + program.stderr).toContain('PROMOTE_DIFFERENT');
     expect(program.stderr).not.toContain('"promoting"');
