@@ -1,3 +1,4 @@
+import * as net from 'node:net';
 import type { Logger } from '../../../../src/base/logger.ts';
 import { NEW_MEMBERSHIP } from '../../../../src/base/model/membership.ts';
 import * as http from './http.ts';
@@ -48,7 +49,7 @@ export class Ballast {
   readonly release = nothing;
 }
 
-export { isIP } from 'node:net';
+export const { isIP } = net;
 
 /** Of node:net, for the ports that a rehearsal holds. */
 export function createServer(onConnection: () => void): unknown {
