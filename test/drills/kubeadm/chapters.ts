@@ -58,7 +58,9 @@ export async function rehearse(scene: Scene): Promise<void> {
   const open = await reachable(b3, production);
   findings.check('without the firewall, b3 reaches', open.length === production.length, `${open}`);
   await guide.run('isolate', b3);
-  await guide.run('rehearse', b1);
+  await guide.run('rehearse', b1, {
+    excerpt: /^(Rehearsal started|The standby is writable|End the)/,
+  });
   b1.deliverTo(b3);
   await guide.run('start-test', b3);
   await guide.run('test', b3);
