@@ -13,7 +13,7 @@ import {
   untilPrints,
   untilStatus,
 } from './example.ts';
-import { ANSWERS, RESULT } from './excerpts.ts';
+import { ANSWERS, PROMOTED, RESULT } from './excerpts.ts';
 import { logIn } from './login.ts';
 
 test('the guides lead from the installation through a failover and back', async () => {
@@ -36,6 +36,7 @@ async function install({ syncer }: Example, application: Shell): Promise<void> {
   expect(await guide.run('init', syncer)).toMatch(/replica mode/i);
   await guide.run('start', syncer);
   await untilStatus(syncer, CAN_FAIL_OVER);
+  await untilStatus(syncer, /^To restart/m);
   await guide.run('status', syncer);
   await guide.run('check', syncer);
   await guide.run('gateway', application);
@@ -87,6 +88,6 @@ async function failOverAlone(guide: Guide, block: string, example: Example): Pro
   const { primary, standby, syncer } = example;
   await syncer[Symbol.asyncDispose]();
   await primary.kill();
-  await guide.run(block, standby.shell);
+  await guide.run(block, standby.shell, PROMOTED);
   expect(await standby.etcdctl('del /config/color')).toBe('1\n');
 }

@@ -4,6 +4,9 @@ import type { BlockOptions } from '../kit/guide.ts';
 /** The three answers with which `status` begins. */
 export const ANSWERS: BlockOptions = { excerpt: /^(Primary|Standby's data|Can fail over| {15}) / };
 
+/** The result of a promotion, without its steps, warnings and details. */
+export const PROMOTED: BlockOptions = { excerpt: /^Promoted|^Possible loss|primary now/ };
+
 /** The result of a failback or switchover, without its plan and its progress. */
 export const RESULT: BlockOptions = {
   excerpt: /^(\w+ complete|Switch |Saved |Watches |Restart |Set this | +--initial-cluster)/,
@@ -11,6 +14,5 @@ export const RESULT: BlockOptions = {
 
 /** The tutorial shows only whether a role change has succeeded, and what etcdctl prints. */
 export const HEADLINE: BlockOptions = {
-  excerpt:
-    /^(\w+ complete|Rehearsal started|The standby has caught|Confirmed|[\w/]+$)/,
+  excerpt: /^(\w+ complete|Rehearsal started|The standby has caught|Confirmed|[\w/]+$)/,
 };

@@ -20,7 +20,8 @@ test('the commands of the rehearsal guide do what it says', async () => {
   await putWithLease(primary, '/locks/billing worker-1');
   await replicate(syncer, 'replica');
 
-  expect(await guide.run('start', syncer)).toContain('would have waited');
+  const excerpt = /^(Rehearsal started| +options|The standby is writable|End the)/;
+  expect(await guide.run('start', syncer, { excerpt })).toContain('would have waited');
   expect(await guide.run('status', syncer, ANSWERS)).toMatch(/rehears/i);
   expect(await guide.run('test', syncer)).toContain('/config/color\nblue\n');
   await guide.run('revoke', syncer);

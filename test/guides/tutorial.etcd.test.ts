@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { Guide } from '../kit/guide.ts';
 import { CAN_FAIL_OVER } from './example.ts';
-import { ANSWERS, HEADLINE } from './excerpts.ts';
+import { ANSWERS, HEADLINE, PROMOTED } from './excerpts.ts';
 import { logIn } from './login.ts';
 
 // Nothing happens between the blocks, so that the tutorial works when it is pasted.
@@ -27,8 +27,8 @@ test('the commands of the tutorial do what it says', async () => {
   expect(await guide.run('rehearse', shell, HEADLINE)).toContain('/config/color\nblue\n');
   expect(await guide.run('end-rehearsal', shell, HEADLINE)).toContain('/config/color\nblue\n');
 
-  expect(await guide.run('refusal', shell, { exitCode: 3 })).toContain('PROMOTE_SOURCE_SILENT');
-  await guide.run('failover', shell, { excerpt: /^Promoted|^Possible loss|primary now/ });
+  expect(await guide.run('refusal', shell, { exitCode: 3 })).toContain('--accept-loss');
+  await guide.run('failover', shell, PROMOTED);
   expect(await guide.run('after-failover', shell)).toContain('attached keys([/services/web/1])');
 
   expect(await guide.run('failback', shell, HEADLINE)).toContain('/config/color\ngreen\n');
