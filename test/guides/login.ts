@@ -18,13 +18,16 @@ const INSTALL = [
   'cd /srv',
 ];
 
+/** Like a site's launcher, this ends the shell even if the test's process is killed. */
+const LOOPBACK_ONLY = ['setpriv', '--pdeathsig=KILL', 'unshare', '--net'];
+
 /**
  * Opens root's shell on a host that has etcd and etcd-syncer. The host's processes and files end
  * with the shell, at the latest after the test.
  *
- * @param network enters the host's network namespace; the default has only loopback
+ * @param network enters the host's network namespace
  */
-export async function logIn(network: readonly string[] = ['unshare', '--net']): Promise<Shell> {
+export async function logIn(network: readonly string[] = LOOPBACK_ONLY): Promise<Shell> {
   const { etcd } = await binariesFor('3.6');
   const shell = new Shell({
     launcher: [...network, 'unshare', '--mount', '--pid', '--mount-proc', '--kill-child'],

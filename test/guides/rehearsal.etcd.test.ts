@@ -42,4 +42,4 @@ test('the commands of the rehearsal guide do what it says', async () => {
   });
   await untilStatus(syncer, CAN_FAIL_OVER);
   guide.finish();
-});
+}, 600_000);

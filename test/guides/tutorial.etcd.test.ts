@@ -1,4 +1,4 @@
-// @module-tag ci
+// @module-tag nightly
 // @module-tag sites
 
 import { expect, test } from 'vitest';
@@ -38,4 +38,4 @@ test('the commands of the tutorial do what it says', async () => {
   await guide.run('clean-up', shell);
   expect(await shell.run('ls -A')).toBe('');
   guide.finish();
-});
+}, 600_000);

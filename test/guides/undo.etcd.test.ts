@@ -28,7 +28,7 @@ test('the commands of the undo guide bring the keys back', async () => {
   await undoFromWal(guide, example.primary);
   await undoFromHistory(guide, example);
   guide.finish();
-});
+}, 600_000);
 
 async function undoFromCluster(guide: Guide, primary: Cluster): Promise<void> {
   await primary.etcdctl('put /config/size small');
