@@ -53,6 +53,17 @@ async function paste(line: string, variables: NodeJS.ProcessEnv = {}) {
   return { code, output, next: /^ {2}(etcd-syncer .*)/m.exec(output)?.[1] ?? 'false' };
 }
 
+function etcdctlVariables(): NodeJS.ProcessEnv {
+  return {
+    ETCDCTL_ENDPOINTS: address,
+    ETCDCTL_CACERT: FILES.cacert,
+    ETCDCTL_CERT: FILES.cert,
+    ETCDCTL_KEY: FILES.key,
+    ETCDCTL_USER: 'root',
+    ETCDCTL_PASSWORD: 'hunter2',
+  };
+}
+
 /** Deletes a key, and returns the command that restores it, without any connection flags. */
 async function lose(key: string): Promise<string> {
   await write(cluster, 'put', key, 'good');
@@ -67,20 +78,40 @@ test("etcdctl's flags lead through the suggested commands to the restored key", 
   for (const expected of ['Run this instead', '1 entry listed', '1 to restore', '1 restored']) {
     const { output, next } = await paste(line, PASSWORD);
     expect(output).toContain(expected);
+    if (expected === '1 to restore') expect(next).toMatch(/--revisions=\d+ --apply$/);
     line = next;
   }
   expect(await cluster.etcdctl(['get', key])).toContain('good');
 });
 
+test('the suggested command names the endpoints of the variables, and spares later writes', async () => {
+  const variables = etcdctlVariables();
+  const revision = await write(cluster, 'put', 'open/planned', 'bad');
+  const { next } = await paste(
+    `etcd-syncer undo --from-cluster --revisions=${revision}..`,
+    variables,
+  );
+  expect(next).toContain(`--endpoints=https://${address} --revisions=${revision} --apply`);
+  await write(cluster, 'put', 'open/later', 'good');
+  expect((await paste(next, variables)).output).toContain('1 deleted');
+  expect(await cluster.etcdctl(['get', '--prefix', 'open/'])).toBe('open/later\ngood\n');
+});
+
+longTest('objects in a namespace that stays are deleted only by a closed range', async () => {
+  const variables = etcdctlVariables();
+  const revision = await write(cluster, 'put', '/registry/pods/live/web', 'good');
+  const listed = await paste(
+    `etcd-syncer history --from-cluster --namespace=live --revisions=${revision}..`,
+    variables,
+  );
+  expect(listed.next).toContain(`--endpoints=https://${address}`);
+  const { code, output, next } = await paste(`${listed.next} --apply`, variables);
+  expect([code, output]).toEqual([2, expect.stringContaining('no deletion of the namespace live')]);
+  expect((await paste(next, variables)).output).toContain('1 deleted');
+});
+
 longTest("etcdctl's variables apply unless the command has a target", async () => {
-  const variables = {
-    ETCDCTL_ENDPOINTS: address,
-    ETCDCTL_CACERT: FILES.cacert,
-    ETCDCTL_CERT: FILES.cert,
-    ETCDCTL_KEY: FILES.key,
-    ETCDCTL_USER: 'root',
-    ETCDCTL_PASSWORD: 'hunter2',
-  };
+  const variables = etcdctlVariables();
   const undo = await lose('variables');
   for (const target of ['--data-dir=data', `--source-endpoints=${address}`]) {
     const { code, output } = await paste(`${undo} ${target}`, variables);

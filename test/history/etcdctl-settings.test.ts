@@ -114,3 +114,18 @@ test.each<[string, Partial<Invocation>, string | undefined, object, string]>([
   expect(notes.join()).toContain(note);
   expect(notes.join()).not.toContain('hunter2');
 });
+
+test.each<NodeJS.ProcessEnv>([
+  { ETCDCTL_ENDPOINTS: 'a:1, b:1/,', ETCDCTL_CACERT: 'ca' },
+  { ETCDCTL_ENDPOINTS: 'a:1', ETCDCTL_INSECURE_TRANSPORT: 'false' },
+  { ETCDCTL_ENDPOINTS: ':1' },
+  { ETCDCTL_ENDPOINTS: 'HTTPS://a:1' },
+  { ETCDCTL_CACERT: 'ca' },
+])('the variables %j still apply once their endpoints are named', variables => {
+  const environment = { ...variables, ETCDCTL_USER: 'root' };
+  const plain = { flags: {}, environment, credentials: {}, target: undefined, hasPair: false };
+  const { endpoints = [], added } = applyVariables(plain);
+  const named = applyVariables({ ...plain, flags: { endpoints: endpoints.join() } });
+  expect(added.sourceUser).toBe('root');
+  expect([named.endpoints, named.added]).toEqual([endpoints, added]);
+});

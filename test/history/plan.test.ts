@@ -259,6 +259,16 @@ test("a namespace's deletion is undone as a whole, and the deletes around it are
   expect((await scope(only(14))).selection.revisions).toEqual(selection.revisions);
 });
 
+test.each([
+  [{ since: 1 }, true],
+  [{ user: ['root'] }, true],
+  [{ revisions: { from: 3, to: Number.POSITIVE_INFINITY } }, true],
+  [only(3), false],
+])('in a namespace that stays, the range of %j is inferred: %s', async (flags, isInferred) => {
+  await using input = await record(ACTIVE, put(secret('a')));
+  expect(await scopeOf(input.stored, input.workspace, flags)).toMatchObject({ isInferred });
+});
+
 type Value = string | undefined;
 
 test.each<[Value, Value, Value, number, Overrides, string]>([

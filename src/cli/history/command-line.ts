@@ -11,7 +11,12 @@ export class CommandLine {
   readonly #name: string;
   readonly #args: readonly Argument[];
 
-  /** @param command has been parsed, and takes only flags */
+  /**
+   * Adds the endpoints that a variable or a default has supplied, so that the line means the same
+   * cluster in another shell.
+   *
+   * @param command has been parsed, and takes only flags
+   */
   static of(command: Command): CommandLine {
     const words = command.parent?.args.slice(1) ?? [];
     const args: Argument[] = [];
@@ -21,7 +26,9 @@ export class CommandLine {
       const hasNext = option?.required || (option?.optional && !words[0]?.startsWith('-'));
       if (option) args.push([flag, value ?? (hasNext ? words.shift() : undefined)]);
     }
-    return new CommandLine(command.name(), args);
+    const typed = new CommandLine(command.name(), args);
+    const { endpoints } = command.opts<{ endpoints?: string }>();
+    return endpoints && !typed.has('--endpoints') ? typed.add('--endpoints', endpoints) : typed;
   }
 
   private constructor(name: string, args: readonly Argument[]) {

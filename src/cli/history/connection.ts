@@ -62,7 +62,7 @@ async function completeConnection(command: Command, environment: NodeJS.ProcessE
     setFlags(command, await borrowCredentials(endpoints, given, environment));
   const merged = loadConfig(command.opts(), environment);
   if (flags.user && !hasPair && merged.sourceUser === undefined) {
-    const corrected = line.move(flags.user[0], '--user', '--source-user');
+    const corrected = CommandLine.of(command).move(flags.user[0], '--user', '--source-user');
     printNote(`--user selects a user's writes. To log in as that user, run:\n  ${corrected}`);
   }
   for (const side of ['source', 'dest'] as const) {

@@ -7,9 +7,9 @@ import {
   inheritCredentials,
   withScheme,
 } from '../../config/etcdctl.ts';
-import { parseBoolean } from '../../config/values.ts';
+import { parseBoolean, url } from '../../config/values.ts';
 import type { EtcdctlFlags } from './etcdctl-flags.ts';
-import { endpointsOf, parseEndpoints } from './flags.ts';
+import { endpointsOf, parseEndpoints, splitEndpoints } from './flags.ts';
 
 /* Decides which of etcdctl's variables and defaults apply to a command. It does no I/O. */
 
@@ -82,8 +82,8 @@ function reasonToIgnore({ flags, environment, target, hasPair }: Invocation): st
 /** Returns the URL under which etcdctl would reach the endpoint, if ETCDCTL_ENDPOINTS lists it. */
 function findInVariable(endpoint: string, environment: NodeJS.ProcessEnv): string | undefined {
   const { ETCDCTL_ENDPOINTS = '', ETCDCTL_CACERT, ETCDCTL_CERT } = environment;
-  const urls = ETCDCTL_ENDPOINTS.split(',').map(each =>
-    withScheme(each.trim().replace(/\/$/, ''), Boolean(ETCDCTL_CACERT || ETCDCTL_CERT)),
-  );
-  return findListed(endpoint, urls);
+  const listed = splitEndpoints(ETCDCTL_ENDPOINTS).flatMap(each => url.safeParse(each).data ?? []);
+  const urls = listed.map(each => withScheme(each, Boolean(ETCDCTL_CACERT || ETCDCTL_CERT)));
+  // Other settings can also turn TLS on for an address without a scheme.
+  return findListed(endpoint, [...urls, ...listed.map(each => withScheme(each, true))]);
 }

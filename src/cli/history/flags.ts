@@ -68,12 +68,15 @@ export function parseEndpoints(
   from: string,
 ): readonly string[] | undefined {
   if (text === undefined) return undefined;
-  // As in etcdctl, a trailing comma is ignored, and a missing host means this one.
-  const items = text.replace(/,\s*$/, '').split(',');
-  const urls = items.map(each => each.trim().replace(/^(https?:\/\/)?(?=:\d)/, '$&localhost'));
-  const parsed = list(endpoint).safeParse(urls);
+  const parsed = list(endpoint).safeParse(splitEndpoints(text));
   if (parsed.success) return parsed.data;
   throw new SyncerError('CONFIG_INVALID', `${from} ${parsed.error.issues[0]?.message}`);
+}
+
+/** As in etcdctl, a trailing comma is ignored, and a missing host means this one. */
+export function splitEndpoints(text: string): string[] {
+  const items = text.replace(/,\s*$/, '').split(',');
+  return items.map(each => each.trim().replace(/^(https?:\/\/)?(?=:\d)/, '$&localhost'));
 }
 
 function parseVersion(text: string): string {

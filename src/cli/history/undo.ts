@@ -135,11 +135,11 @@ async function runUndo(flags: UndoFlags, line: CommandLine, input: HistoryInput)
     endedLeases: undo.endedLeases.size,
     overrides: flags,
     isApplied: apply && !isHeld,
-    applyCommand: applyCommandOf(line, scope),
+    applyCommand: applyCommandOf(line, given, scope, plan),
   };
   if (!json) await printLines(planLines(report));
   if (isHeld) {
-    const text = `nothing was written, because the plan reverts or deletes keys, and the selection ${input.isPartial ? 'reaches beyond the input' : 'has no start'}. To carry it out, name its revisions:\n  ${report.applyCommand}`;
+    const text = `nothing was written, because the plan reverts or deletes keys, and the selection ${reasonToHold(input, namespace)}. To carry it out, name its revisions:\n  ${report.applyCommand}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const overtaken = apply ? await undo.apply(actions) : [];
@@ -174,12 +174,26 @@ async function requireNamespace(client: EtcdClient, name: string, lag: string): 
     throw new SyncerError('HISTORY_RANGE', `the namespace ${name} is gone, but ${lag}`);
 }
 
+function reasonToHold({ isPartial }: HistoryInput, namespace: string | undefined): string {
+  if (isPartial) return 'reaches beyond the input';
+  return namespace ? `has no deletion of the namespace ${namespace}` : 'has no start';
+}
+
+/** Closes an open end, which would also select the writes that are made after the plan. */
 function applyCommandOf(
   line: CommandLine,
-  { selection: { revisions }, isInferred }: Scope,
+  given: Selection,
+  scope: Scope,
+  plan: RevertPlan,
 ): string {
+  // A deletion has its own end, and its revisions cannot be selected if etcd has compacted them.
+  const hasEnded =
+    scope.selection.isDeletion ||
+    (given.revisions ?? ALWAYS).to < ALWAYS.to ||
+    (given.times ?? ALWAYS).to < Date.now();
+  const revisions = scope.selection.revisions ?? plan.revisions;
   const exact =
-    isInferred && revisions
+    revisions && (scope.isInferred || !hasEnded)
       ? line.without('--since', '--until').set('--revisions', formatRevisions(revisions))
       : line;
   return String(exact.without('--dry-run').set('--apply'));

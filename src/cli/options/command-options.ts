@@ -94,8 +94,11 @@ function addFoundOptions(commander: Commander): void {
   // `run` finds no file by itself.
   const file = [resolve(LOCAL_CONFIG), PACKAGED_CONFIG].find(path => path === found.config);
   const given = { ...flags, dataDir: flags.dataDir ?? found.dataDir, config: flags.config ?? file };
-  const inputs = inputFlagsOf(flags);
-  completeCommandsWith(text => completeCommands(text, given, inputs));
+  completeCommandsWith(text => {
+    // A later hook may take the endpoints from etcdctl's variables.
+    const endpoints: unknown = flags.endpoints ?? commander.getOptionValue('endpoints');
+    return completeCommands(text, given, inputFlagsOf({ ...flags, endpoints }));
+  });
 }
 
 /** The flags that tell `history`, `undo` and `restore` what to read. */

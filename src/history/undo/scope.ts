@@ -45,17 +45,19 @@ export async function findScope(request: ScopeRequest): Promise<Scope> {
     return { selection: { ...given, ...whole }, isInferred: false, omitted };
   }
   const hasOpenEnd = revisions?.from === ALWAYS.from || revisions?.to === ALWAYS.to;
+  // The operator may expect to undo a deletion, and would instead lose the namespace's recent writes.
+  const lacksDeletion = namespace !== undefined && (revisions === undefined || hasOpenEnd);
   if (isLimited && !(isPartial || hasOpenEnd)) {
     const from = await earliestTime(timelines, times);
     const selection = from ? { ...given, times: { ...ALWAYS, ...times, from } } : given;
-    return { selection, isInferred: false };
+    return { selection, isInferred: lacksDeletion };
   }
   const listed = await listRevisions(request);
   if (listed.revisions === undefined)
     throw new SyncerError('HISTORY_RANGE', 'no selected write is in the revisions that were read');
   requireOneRun(timelines, listed.timelines);
   const selection = { ...given, revisions: listed.revisions, times: undefined };
-  return { selection, isInferred: isPartial || !isLimited };
+  return { selection, isInferred: isPartial || !isLimited || lacksDeletion };
 }
 
 /** Returns ranges with exactly the writes that `history` lists, given the selection's other tests. */
