@@ -209,7 +209,7 @@ async function killWhilePromoting(
   if (passive === undefined) await command.kill();
   frozen?.signal('SIGCONT');
   if (passive !== undefined) expect(await command.exited(), command.stderr).toBe(0);
-  return command.stderr;
+  return command.stdout;
 }
 
 test("a successor finishes a promotion as the dead instance's virtual member", async () => {
