@@ -16,7 +16,11 @@ import { withStandbyPeers } from '../membership/locate-standby.ts';
 import { openPeerClient } from '../peer/peer-client.ts';
 import { withSourceAsStandby } from '../records/direction.ts';
 import { urlsOf } from '../records/known-clusters.ts';
-import type { PlannedCluster, SwitchoverPlan } from '../records/switchover-record.ts';
+import {
+  type PlannedCluster,
+  RECOVERED_TERM_LIMIT,
+  type SwitchoverPlan,
+} from '../records/switchover-record.ts';
 import { sourceIn } from '../recovery/members.ts';
 import { readPromotionKey } from '../recovery/promotion-key.ts';
 import { settle } from '../recovery/survey.ts';
@@ -39,8 +43,7 @@ export async function findReversal(
   const { config, logger } = context;
   try {
     const standby = await listStandby(context);
-    // The learner may have no name, but unlike an etcd server it never has client URLs.
-    const learner = standby.members.find(member => member.isLearner && !hasPublished(member));
+    const learner = learnerIn(standby);
     if (learner === undefined || standby.members.some(isVirtual)) return undefined;
     const reversed = { ...context, config: withSourceAsStandby(config) };
     const source = await listStandby(reversed);
@@ -52,13 +55,40 @@ export async function findReversal(
     return {
       source: planned(source, learner, switchoverAdvertiseUrls(config)),
       standby: planned(standby, learner, standbyAdvertiseUrls(config)),
-      termLimit: 0,
+      termLimit: RECOVERED_TERM_LIMIT,
     };
   } catch (error) {
     // The start goes on in the configured direction, and reports a cluster that does not respond.
     logger.debug({ reason: errorText(error) }, 'could not check for reversed roles');
     return undefined;
   }
+}
+
+/**
+ * Repeats the proof for a direction that was recovered. Returns undefined if a cluster does not respond.
+ *
+ * @param context in the configured direction
+ */
+export async function isStillReversed(context: Context): Promise<boolean | undefined> {
+  try {
+    const standby = await listStandby(context);
+    if (standby.members.some(isVirtual)) return false;
+    const reversed = { ...context, config: withSourceAsStandby(context.config) };
+    const source = await listStandby(reversed);
+    if (source.members.some(isVirtual)) return sourceIn(source.members) === standby.clusterId;
+    const learner = learnerIn(standby);
+    return (
+      learner !== undefined && (await wasPromoted(reversed, source, standby.clusterId, learner))
+    );
+  } catch (error) {
+    context.logger.debug({ reason: errorText(error) }, 'could not check for reversed roles');
+    return undefined;
+  }
+}
+
+/** The learner may have no name, but unlike an etcd server it never has client URLs. */
+function learnerIn({ members }: ClusterView): Member | undefined {
+  return members.find(member => member.isLearner && !hasPublished(member));
 }
 
 async function listStandby(context: Context): Promise<ClusterView> {

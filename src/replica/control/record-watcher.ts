@@ -14,7 +14,7 @@ import { DirectionStore } from '../records/direction-store.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
 import type { InstanceList } from '../records/instance-list.ts';
 import { lastTermIn, readRecordedClusters } from '../records/leader-record.ts';
-import { type InstanceState, isSuperseded } from '../records/precedence.ts';
+import { type InstanceState, isDisputed, isSuperseded } from '../records/precedence.ts';
 import {
   cutOf,
   isSamePlan,
@@ -26,7 +26,7 @@ import { compareUndo, type UndoRecord } from '../records/undo-record.ts';
 import { isStandbyPromoted } from '../switchover/later-decisions.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import { SwitchoverSync, type SyncHost } from '../switchover/sync.ts';
-import { findReversal } from './find-reversal.ts';
+import { findReversal, isStillReversed } from './find-reversal.ts';
 import type { Operations } from './operations.ts';
 import { isFailoverRequested } from './promoter.ts';
 
@@ -35,6 +35,11 @@ const REVIEW_MS = 100;
 /** How long a start waits for the member lists. A new instance needs them to learn the direction. */
 const OBSERVE_MS = 500;
 const FIRST_OBSERVE_MS = 3_000;
+const NEW_DIRECTION: ProcessEvent = {
+  kind: 'record-replaced',
+  isNewDirection: true,
+  wasRunning: false,
+};
 
 interface WatcherHost extends Pick<OperationHost, 'dispatch'>, Pick<ObserverHost, 'sessionPeers'> {
   readonly operations: Operations;
@@ -61,6 +66,7 @@ export class RecordWatcher {
   readonly #stopped = new AbortController();
   #phase: State['phase'] = 'starting';
   #isLoaded = false;
+  #dispute: Promise<void> | undefined;
   #rollback: SwitchoverState['rollback'] = 'unreviewed';
 
   constructor(context: ModeContext, instances: InstanceList, host: WatcherHost) {
@@ -86,7 +92,7 @@ export class RecordWatcher {
       virtualUrls: () => switchoverAdvertiseUrls(store.current.config),
       leaderRecord: async () =>
         host.operations.switchover && (await store.nextLeaderRecord?.read()),
-      onRecord: (record, leaderRecord) => this.#enqueue(() => this.#accept(record, leaderRecord)),
+      onRecord: (record, leaderRecord) => this.#receive(record, leaderRecord),
       onAbandoned: () => void this.#enqueue(() => host.dispatch({ kind: 'switchover-abandoned' })),
     };
     this.sync = context.config.ha ? new SwitchoverSync(context, instances, syncHost) : undefined;
@@ -157,17 +163,15 @@ export class RecordWatcher {
     const { store } = this;
     const { config, logger } = this.#context;
     if (store.record !== NO_SWITCHOVER || (await config.dataDir.clusterId()) !== undefined) return;
+    const count = await store.countToRecover();
+    if (count === undefined) return;
     const plan = await orAborted(findReversal(store.current, signal), signal);
     if (plan === undefined) return;
     const reversal = this.#enqueue(async () => {
       if (store.record !== NO_SWITCHOVER || this.#phase === 'stopping') return;
-      await store.write(store.reversedBy(plan));
+      await store.write({ count, last: plan });
       logger.info('the clusters have changed roles: continuing in the reversed direction');
-      await this.#host.dispatch({
-        kind: 'record-replaced',
-        isNewDirection: true,
-        wasRunning: false,
-      });
+      await this.#host.dispatch(NEW_DIRECTION);
     });
     await orAborted(reversal, signal);
   }
@@ -243,6 +247,44 @@ export class RecordWatcher {
   /** Never rejects. */
   async #enqueue(change: () => Promise<void>): Promise<void> {
     await this.#changes.run(change).catch(this.#host.fail);
+  }
+
+  /** Never rejects. Instances repeat their records, so one that is ignored here arrives again. */
+  async #receive(record: SwitchoverRecord, leaderRecord: string | undefined): Promise<void> {
+    if (!isDisputed(this.store.record, record))
+      return await this.#enqueue(async () => {
+        if (!isDisputed(this.store.record, record)) await this.#accept(record, leaderRecord);
+      });
+    this.#dispute ??= this.#settleDispute(record, leaderRecord).finally(() => {
+      this.#dispute = undefined;
+    });
+    await this.#dispute;
+  }
+
+  /** Asks the clusters outside the queue, so that one that is down does not delay other changes. */
+  async #settleDispute(record: SwitchoverRecord, leaderRecord: string | undefined): Promise<void> {
+    const own = this.store.record;
+    const isStale = await isStillReversed(this.store.configured);
+    await this.#enqueue(async () => {
+      if (isStale === undefined || this.store.record !== own) return;
+      await (isStale ? this.#outrank(record) : this.#accept(record, leaderRecord));
+    });
+  }
+
+  /** Raises the count above that of a stale record, so that its instance takes this one's. */
+  async #outrank(stale: SwitchoverRecord): Promise<void> {
+    const { pending, failback, undo } = this.store.record;
+    const isBusy =
+      this.#instanceState.isRunning || (pending ?? failback ?? undo?.promotion) !== undefined;
+    if (isBusy || !this.#isLoaded || this.#phase === 'stopping') return;
+    const count = stale.count + 1;
+    await this.#host.dispatch({ kind: 'renumbering' });
+    await this.store.renumber(count);
+    this.#context.logger.info(
+      { count },
+      "another instance's switchover record is outdated: keeping the reversed direction",
+    );
+    await this.#host.dispatch(NEW_DIRECTION);
   }
 
   /** Stores another instance's records if they are newer. */

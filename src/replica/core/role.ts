@@ -422,6 +422,8 @@ export type ProcessEvent =
   | { readonly kind: 'standby-detached' }
   /** No instance is running the unfinished switchover. */
   | { readonly kind: 'switchover-abandoned' }
+  /** The current direction's folder is about to be renamed. */
+  | { readonly kind: 'renumbering' }
   /** Another instance's record was stored. `wasRunning` is true if that halted a switchover. */
   | {
       readonly kind: 'record-replaced';
@@ -493,6 +495,8 @@ export function commandsFor(state: State, event: ProcessEvent): readonly Command
       return state.phase === 'running' && roleOf(state) === 'paused' ? [STOP_CURRENT, START] : [];
     case 'switchover-abandoned':
       return resumeSwitchover(state);
+    case 'renumbering':
+      return [CANCEL_PROMOTION, STOP_ALL];
     case 'record-replaced':
       if (event.isNewDirection)
         return [CANCEL_PROMOTION, STOP_ALL, FORGET_PROMOTION, ...replicate(state)];

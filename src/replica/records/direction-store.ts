@@ -1,4 +1,6 @@
+import { rename } from 'node:fs/promises';
 import { errorText } from '../../base/errors/errors.ts';
+import { makeDirectory } from '../../base/util/files.ts';
 import type { RunContext } from '../../config/context.ts';
 import { AtomicFile, TEXT_FORMAT } from '../../storage/data-dir/atomic-file.ts';
 import { directedConfig } from './direction.ts';
@@ -34,6 +36,11 @@ export class DirectionStore {
     return this.#contextFor(this.#record);
   }
 
+  /** The context of the direction that the operator configured. */
+  get configured(): RunContext {
+    return this.#contextFor(NO_SWITCHOVER);
+  }
+
   /** The leader's record in the next direction; undefined before a switchover's point of no return. */
   get nextLeaderRecord(): AtomicFile<string> | undefined {
     const { standby } = this.#context.config.dataDir.afterSwitchovers(this.#record.count + 1);
@@ -57,6 +64,21 @@ export class DirectionStore {
     if (this.#record.undo?.promotion) await this.#context.config.dataDir.ballast.makeRoom();
     await this.#file.write(record);
     this.#use(record);
+  }
+
+  /** Returns the count for a reversal whose record was lost; undefined if it would cost a direction's files. */
+  async countToRecover(): Promise<number | undefined> {
+    const [count = 1, another] = await this.#context.config.dataDir.directionCounts();
+    return count % 2 === 1 && another === undefined ? count : undefined;
+  }
+
+  /** Gives the current direction another count, and keeps its files. They must be closed. */
+  async renumber(count: number): Promise<void> {
+    const { dataDir } = this.current.config;
+    await this.deleteOtherDirections();
+    await makeDirectory(dataDir.path);
+    await rename(dataDir.path, dataDir.afterSwitchovers(count).path);
+    await this.write({ ...this.#record, count });
   }
 
   /** Never rejects: a failure only wastes disk space, so it must not stop replication. */

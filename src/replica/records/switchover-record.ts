@@ -64,6 +64,9 @@ export interface PendingFailback {
   readonly saved?: SavedData | undefined;
 }
 
+/** Marks a plan that stands for a lost one, so that its record's count may be too low. */
+export const RECOVERED_TERM_LIMIT = 0;
+
 export const NO_SWITCHOVER: SwitchoverRecord = { count: 0 };
 
 const FORMAT = 1;

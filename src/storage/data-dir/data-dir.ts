@@ -251,6 +251,12 @@ export class DataDir {
     );
   }
 
+  /** Returns the counts of switchovers that have a folder. */
+  async directionCounts(): Promise<number[]> {
+    const names = await readdir(this.root.path);
+    return names.flatMap(name => DIRECTION_FOLDER.exec(name)?.[1] ?? []).map(Number);
+  }
+
   /**
    * Deletes the files of all directions but the one after `count` switchovers. The first
    * direction's promotion marker stays, so that an older release refuses to start. So does the

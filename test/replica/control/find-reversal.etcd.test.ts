@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
+import { switchoverFile } from '../../../src/replica/records/switchover-record.ts';
 import { DataDir } from '../../../src/storage/data-dir/data-dir.ts';
 import type { EtcdCluster } from '../../kit/cluster.ts';
 import { longTest } from '../../kit/long.ts';
@@ -73,6 +74,39 @@ longTest('a reversed pair fails back with its usual options after the loss of a 
   await syncer.until(({ phase }) => phase === 'promoted');
   await pair.command(['failback', '--yes']);
   await expectReplication(source, standby, 'back');
+});
+
+longTest('a stale record does not reverse a recovered direction', async () => {
+  await using pair = await startPair(['--mode=replica', '--after-promote', '--ha'], 2);
+  const { syncer, instances } = pair;
+  const other = instances[1] ?? expect.unreachable();
+  const stale = switchoverFile(new DataDir(other.dataDir));
+  await run(pair.source, 'put a 1');
+  syncer.start();
+  await syncer.caughtUp();
+  other.start();
+  await other.until(({ ha }) => ha?.standby?.warm === true);
+  await pair.command(SWITCHOVER);
+  await Promise.all(instances.map(each => each.kill()));
+  const last = (await stale.read())?.last ?? expect.unreachable();
+  await stale.write({ count: 2, last: { ...last, source: last.standby, standby: last.source } });
+  await rm(syncer.dataDir, { recursive: true });
+  syncer.start();
+  await expectReplication(pair.standby, pair.source, 'recovered');
+  const learnerAt = async (count: number) =>
+    (await new DataDir(syncer.dataDir).afterSwitchovers(count).identity.read())?.memberId;
+  const learner = (await learnerAt(1)) ?? expect.unreachable();
+
+  other.start();
+  for (const each of instances) await each.until(({ switchover }) => switchover?.count === 3);
+  await expectReplication(pair.standby, pair.source, 'kept');
+  expect(await learnerAt(3)).toBe(learner);
+
+  await Promise.all(instances.map(each => each.kill()));
+  await rm(new DataDir(syncer.dataDir).switchover);
+  syncer.start();
+  await expectReplication(pair.standby, pair.source, 'without-record');
+  expect(await learnerAt(3)).toBe(learner);
 });
 
 longTest('endpoints that are swapped by mistake reverse nothing', async () => {
