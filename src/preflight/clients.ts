@@ -31,7 +31,9 @@ async function checkTrust({ config }: Context): Promise<readonly Finding[]> {
     return [ok(TRUST_CHECK, "etcd-syncer's TLS settings for the primary also work at the standby")];
   if (trust === 'unknown') {
     const cause =
-      config.destEndpoints.length === 0 ? 'set --dest-endpoints' : 'a TLS handshake got no answer';
+      (config.reversedEndpoints ?? config.destEndpoints).length === 0
+        ? 'set --dest-endpoints'
+        : 'a TLS handshake got no answer';
     const text = `could not test whether the primary's clients can connect to the standby: ${cause}`;
     return [unknown(TRUST_CHECK, text)];
   }

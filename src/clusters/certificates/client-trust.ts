@@ -10,8 +10,12 @@ import { assessClientTrust, type ClientTrust } from './rejection.ts';
  * primary stand in for the clients', which it does not have. Throws TLS_FILES.
  */
 export async function probeClientTrust(config: Config): Promise<ClientTrust> {
+  const pair = {
+    ...config,
+    destEndpoints: [...(config.reversedEndpoints ?? config.destEndpoints)],
+  };
   const accessTo = (side: Side): ClusterAccess => ({
-    endpoints: ownEndpoints(side, config).map(urlOf),
+    endpoints: ownEndpoints(side, pair).map(urlOf),
     files: tlsFilesOf(side, config),
   });
   const [primary, standby] = [accessTo('source'), accessTo('dest')];

@@ -19,7 +19,7 @@ import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-fil
 import { failoverWith } from '../promotion/options.ts';
 import { effectOfSkip, type SkipStatus } from '../status/fields/skip-status.ts';
 import { situationOf } from '../status/situation.ts';
-import type { Status } from '../status/status.ts';
+import { isReversedIn, type Status } from '../status/status.ts';
 import { type Known, outageMsOf, predictMargin, predictRestarts, revisionGapOf } from './facts.ts';
 import { findGraceWarnings } from './grace-warnings.ts';
 import { type Clients, findLateRestarts } from './restarts.ts';
@@ -119,6 +119,7 @@ export class ClientWatch {
   /** The peak rate that replication has stored for a failover. */
   #sourceRate: number | undefined;
   #stage: string | undefined;
+  #isReversed: boolean | undefined;
   #dueMs = 0;
   #surveys = 0;
   #trustDueMs = 0;
@@ -181,6 +182,7 @@ export class ClientWatch {
       [this.#stage, this.#dueMs, this.#surveys, this.#trustDueMs] = [stageOf(status), 0, 0, 0];
     }
     if (this.#stage === undefined || performance.now() < this.#dueMs) return;
+    await this.#followDirection(isReversedIn(status));
     const revisionGap = this.#gapIn(status);
     const survey = await this.#survey(revisionGap === 'high', signal).catch(
       this.#poller.logFailure,
@@ -193,6 +195,15 @@ export class ClientWatch {
     if (signal.aborted || isDeepStrictEqual(known, this.#known)) return;
     await this.#file.save(known);
     this.#known = known;
+  }
+
+  /** A rejection describes the standby, so it ends when the clusters change roles. */
+  async #followDirection(isReversed: boolean): Promise<void> {
+    const wasReversed = this.#isReversed ?? isReversed;
+    this.#isReversed = isReversed;
+    if (wasReversed === isReversed || this.#known?.clients.rejection === undefined) return;
+    this.#known = { ...this.#known, clients: { ...this.clients, rejection: undefined } };
+    await this.#file.save(this.#known);
   }
 
   /** Keeps the last result while a cluster does not answer, because a failover needs it then. */

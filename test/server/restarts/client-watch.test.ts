@@ -1,0 +1,53 @@
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { probeClientTrust } from '../../../src/clusters/certificates/client-trust.ts';
+import type { Context } from '../../../src/config/context.ts';
+import { loadConfig } from '../../../src/config/load.ts';
+import { ClientWatch, clientsFile, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
+import type { Status } from '../../../src/server/status/status.ts';
+import { until } from '../../kit/until.ts';
+
+function newContext(): Context {
+  const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-clients-'));
+  onTestFinished(() => rmSync(dataDir, { recursive: true }));
+  const logger = createLogger({ level: 'silent', format: 'json' });
+  return { config: loadConfig({ dataDir }, {}), logger } as Context;
+}
+
+test("a reversed pair's standby is tested at the reversed endpoints", async () => {
+  await using server = createServer(socket => socket.destroy()).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const trust = await probeClientTrust({
+    ...newContext().config,
+    sourceEndpoints: [`http://${address}`],
+    destEndpoints: [],
+    reversedEndpoints: [`https://${address}`],
+  });
+  expect(trust).toMatchObject({ reason: `the standby at https://${address} requires TLS` });
+});
+
+test('a rejection outlasts a failed test, but not a change of direction', async () => {
+  const context = newContext();
+  const file = clientsFile(context);
+  const rejection = { reason: 'requires TLS', remedy: 'use one scheme' };
+  await file.save({ clients: { ...UNEXAMINED, rejection }, revisionGap: 0, keys: 0 });
+  let switchover = { count: 0, reversed: false };
+  const destination = { revision_state: 'high' };
+  const watch = new ClientWatch(context, {
+    status: () => ({ phase: 'replicating', source: {}, destination, switchover }) as Status,
+    currentConfig: () => Promise.reject(new Error('unavailable')),
+  });
+  await using _polling = await watch.start();
+  await until(async () => (await file.load())?.revisionGap === 'high', 'the first survey');
+  expect(watch.clients.rejection).toEqual(rejection);
+
+  switchover = { count: 1, reversed: true };
+  await until(async () => !(await file.load())?.clients.rejection, 'the end of the rejection');
+  expect(watch.clients.rejection).toBeUndefined();
+});
