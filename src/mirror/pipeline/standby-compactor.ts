@@ -1,15 +1,18 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import { repeat } from '../../base/util/pause.ts';
+import { checkpointKey } from '../../checkpoint/checkpoint.ts';
 import { readClusterCheckpoints } from '../../checkpoint/upstream.ts';
 import type { RunContext } from '../../config/context.ts';
 import { assumedQuota } from '../../download/transfer-limit.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toNumber } from '../../etcd/client/int64.ts';
 import { quote } from '../../etcd/wire/describe.ts';
+import type { LocalState } from '../../storage/data-dir/storage.ts';
 import { findKeys } from '../audit/leftovers.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import type { Destination } from './destination.ts';
+import { findDirectRegistration } from './direct-registration.ts';
 import { HistoryBudget, type Usage } from './history-budget.ts';
 import { readQuota } from './read-quota.ts';
 
@@ -20,6 +23,8 @@ const QUOTA_MS = 60_000;
 
 interface CompactedPipeline {
   readonly destination: Destination;
+  readonly source: { readonly identity: { readonly clusterId: bigint } };
+  readonly storage: LocalState;
   readonly isReady: boolean;
   readonly isBlocked: boolean;
   readonly isFrozen: boolean;
@@ -100,14 +105,31 @@ export class StandbyCompactor {
 
   /** A compaction covers the whole cluster, so it would take another tenant's history too. */
   async #findOtherTenant(): Promise<string | undefined> {
-    const { client, filter, writer } = this.#pipeline.destination;
+    const { filter, writer } = this.#pipeline.destination;
     if (!ownershipOf(filter, writer.checkpoint).keys)
       return "--on-nonempty=merge keeps other writers' keys there";
+    const key = (await this.#findKeyOutsideFilter()) ?? (await this.#findRegistration());
+    return key && `it has keys that are not replicated, such as ${quote(key)}`;
+  }
+
+  async #findKeyOutsideFilter(): Promise<ByteString | undefined> {
+    const { client, filter } = this.#pipeline.destination;
     if (filter.isIdentity) return undefined;
     const isForeign = (key: ByteString): boolean =>
       !(filter.isTarget(key) || key.startsWith(filter.checkpointPrefix));
     const [key] = await findKeys(client, ['' as ByteString], isForeign);
-    return key && `it has keys that are not replicated, such as ${quote(key)}`;
+    return key;
+  }
+
+  async #findRegistration(): Promise<ByteString | undefined> {
+    const { destination, source, storage, endSignal } = this.#pipeline;
+    const { client, filter } = destination;
+    if (!filter.sharesKeys) return undefined;
+    const access = {
+      client,
+      checkpointKey: checkpointKey(filter.checkpointPrefix, source.identity.clusterId),
+    };
+    return await findDirectRegistration(access, filter, storage.state.confirmedReader, endSignal);
   }
 
   /** Asks the cluster, because another process may have promoted it since the last write. */
