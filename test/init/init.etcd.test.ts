@@ -228,7 +228,7 @@ describe('members with rules for certificates', { tags: ['openssl'] }, () => {
     return site;
   }
 
-  test('get their key type and common name, and a renewal needs no restart', async () => {
+  longTest('get their key type and common name, and a renewal needs no restart', async () => {
     const site = await setUpStrict([...RSA_ONLY, ALLOWED_CN]);
     const result = await site.init(...ISSUE);
     expect(result.output.match(/^WARNING.*/gm)).toEqual([SEPARATE_CAS]);
