@@ -13,6 +13,7 @@ function translate(line: string, environment: NodeJS.ProcessEnv = {}) {
   const command = addInputFlags(program.command(args[0] ?? ''));
   if (args[0] !== 'restore') addSelectionFlags(command);
   addEtcdctlFlags(command.option('--source-cert <file>').option('--source-key <file>'));
+  command.option('--apply');
   program.parse(args, { from: 'user' });
   return translateFlags(command, environment);
 }
@@ -47,6 +48,14 @@ test.each([
 ])('%s is corrected, without a password', (line, corrected) => {
   expect(() => translate(line)).toThrow(`\n  etcd-syncer ${corrected}`);
   expect(() => translate(line)).not.toThrow('hunter2');
+});
+
+test('a corrected command only plans if its cluster depends on a variable', () => {
+  const environment = { ETCDCTL_ENDPOINTS: 'a:1' };
+  expect(() => translate('undo --apply --user=u:p', environment)).toThrow('undo --source-user=u\n');
+  expect(() => translate('undo --apply --user=u:p --endpoints=a:1', environment)).toThrow(
+    'undo --apply --source-user=u --endpoints=a:1\n',
+  );
 });
 
 const LOGIN = { ETCDCTL_CACERT: 'ca', ETCDCTL_USER: 'root', ETCDCTL_PASSWORD: 'hunter2' };

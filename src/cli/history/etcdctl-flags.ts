@@ -62,7 +62,10 @@ export function translateFlags(
   const hasFilters = selectsWrites(command);
   const keyFile = hasFilters ? keyFileAmong(flags, config, environment) : flags.key?.[0];
   const login = hasFilters ? loginAmong(flags, environment) : flags.user?.[0];
-  requireUnambiguous(CommandLine.of(command), {
+  const line = CommandLine.of(command);
+  // Without the variable, the line would mean another cluster. The plan's own command names this one.
+  const dependsOnVariable = Boolean(environment.ETCDCTL_ENDPOINTS) && !line.has('--endpoints');
+  requireUnambiguous(dependsOnVariable ? line.without('--apply') : line, {
     keyFile: hasFilters && flags.cert === undefined ? keyFile : undefined,
     login: hasFilters ? login : undefined,
   });
