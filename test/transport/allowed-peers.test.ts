@@ -113,7 +113,7 @@ describe('the peer port', () => {
   test('logs the reason for refusing a certificate from another CA', async () => {
     const foreign = await (await Authority.create('others')).issue({ name: 'member' });
     await expect(requestWith(foreign)).rejects.toThrow();
-    expect(warn.mock.lastCall?.[0]).toMatchObject({ reason: 'UNABLE_TO_VERIFY_LEAF_SIGNATURE' });
+    expect(warn.mock.lastCall?.[0]).toMatchObject({ reason: 'UNABLE_TO_GET_ISSUER_CERT_LOCALLY' });
   });
 
   test('reports a refusal again after a while, and ignores port probes', async () => {
