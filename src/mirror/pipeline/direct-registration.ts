@@ -25,8 +25,8 @@ export async function findDirectRegistration(
     keysOnly: false,
     retry: (_, attempt) => attempt(),
   });
+  // The state may be ahead of the page, or behind it.
   for await (const page of pages)
-    // The state may be ahead of the page, or behind it.
     for (const [key, { lease, revision = 0 }] of page)
       if (!isReplicated(key, lease) && (await writerOf(access, revision)) !== 'pair') return key;
   return undefined;
