@@ -11,13 +11,14 @@ const checkpointKey = 'checkpoint' as ByteString;
 const filter = new KeyFilter({
   prefixes: [],
   excludePrefixes: [],
+  destPrefix: undefined,
   checkpointPrefix: checkpointKey,
   isRegistry: true,
 });
 const state = {
   getKeyHead: (key: string) => (key === '/known' ? {} : undefined),
   getLease: (id: bigint) => (id === SESSION ? {} : undefined),
-} as StateReader;
+} as unknown as StateReader;
 
 test.each([
   ['a persistent node', '/known', 0n, 9, undefined],
