@@ -58,7 +58,7 @@ export async function findReversal(
       termLimit: RECOVERED_TERM_LIMIT,
     };
   } catch (error) {
-    // The start goes on in the configured direction, and reports a cluster that does not respond.
+    // The start continues in the configured direction, and reports a cluster that does not respond.
     logger.debug({ reason: errorText(error) }, 'could not check for reversed roles');
     return undefined;
   }

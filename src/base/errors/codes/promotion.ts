@@ -63,7 +63,7 @@ export const PROMOTION_ERRORS = {
     what: 'The promotion was cancelled. The standby is not promoted, and a running etcd-syncer continues to replicate.',
     why: '`etcd-syncer promote` was interrupted (Ctrl-C or SIGTERM) before it ended replication. Under --ha in replica mode, the promoting instance may instead have failed before the promotion reached the standby.',
     action:
-      'To promote after all, repeat the command. To go on replicating, keep clients on the primary, and start the etcd-syncer service if you had stopped it.',
+      'To promote after all, repeat the command. To continue replicating, keep clients on the primary, and start the etcd-syncer service if you had stopped it.',
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
