@@ -102,7 +102,7 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
   test('a lagging standby is not called up to date', () => {
     expect(overviewIn('lagging')?.standby_data).toMatchObject({
       state: 'warning',
-      detail: expect.stringMatching(/s behind, with \d+ entr/),
+      detail: 'It has yet to apply newer writes.',
     });
   });
 
@@ -181,6 +181,17 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
   test('a healthy status gives the lag once', () => {
     const status = statusIn('healthy', () => ({ lag: { entries: 3, bytes: 90, seconds: 1.5 } }));
     expect(formatStatus(status).match(/1\.5 s/g)).toHaveLength(1);
+  });
+
+  test.each([
+    ['lagging', 'replicating'],
+    ['lagging', 'catching-up'],
+    ['standby-down', 'stalled'],
+  ] as const)('the lag and the backlog are given once: %s, %s', (state, phase) => {
+    const lag = { entries: 321, bytes: 90, seconds: 25.5 };
+    const text = formatStatus(statusIn(state, () => ({ phase, lag })));
+    expect(text.match(/25\.5 s/g)).toHaveLength(1);
+    expect(text.match(/321 entries/g)).toHaveLength(1);
   });
 
   test.each(['lagging', 'rehearsing', 'source-down'] as const)(

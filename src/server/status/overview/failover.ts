@@ -1,4 +1,4 @@
-import { formatEntries, formatTime } from '../../../base/util/units.ts';
+import { formatTime } from '../../../base/util/units.ts';
 import {
   describeOptions,
   hasOnlyStandbyFence,
@@ -82,7 +82,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
       : isUnmet('lag') &&
         lag.entries > 0 &&
         positions.confirmed > 0 &&
-        `It would first apply the backlog of ${formatEntries(lag.entries)}.`;
+        'It would first apply the backlog.';
   const parts = [
     delay,
     isMissingWrites || isUnmet('source')

@@ -163,14 +163,15 @@ function describeData(
     const detail = sentences(`That is ${formatSeconds(seconds)} ago.`, backlog);
     return { ...answer, detail };
   }
-  const behind = pending && `It is ${formatSeconds(lag.seconds)} behind, with ${pending}.`;
   if (status.phase === 'seating') return { ...answer, detail: 'Replication is reconnecting.' };
   if (!destination.blocked && lag.seconds <= LAG_WARNING_SECONDS) {
     const keepsUp =
       pending && `It is up to date, apart from the last ${formatSeconds(lag.seconds)}.`;
     return { ...answer, state: 'good', detail: keepsUp || 'It is up to date.' };
   }
-  return { ...answer, detail: behind || 'It cannot receive newer writes.' };
+  // The verdict or the condition `lag` has the figures.
+  const detail = pending ? 'It has yet to apply newer writes.' : 'It cannot receive newer writes.';
+  return { ...answer, detail };
 }
 
 /** Says what a promoted cluster has of the old primary's data. */

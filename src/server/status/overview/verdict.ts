@@ -2,6 +2,7 @@ import { isErrorCode } from '../../../base/errors/error-codes.ts';
 import { capitalize, type Verdict } from '../fields/assessment.ts';
 import { hasLostSource } from '../figures.ts';
 import type { Condition, ConditionName, Status } from '../status.ts';
+import { lagHeadline } from '../verdict/verdict.ts';
 import type { ConditionOverview } from './types.ts';
 
 /* A problem is stated once, in the verdict. The rest of the overview asks here what that covers. Pure. */
@@ -41,6 +42,7 @@ export function isInVerdict({ name, state, evidence, code }: Condition, status: 
   if (verdict === undefined) return false;
   // The answer about the standby's data has the figure.
   if (name === 'lag' && state === 'met') return true;
+  if (name === 'lag' && verdict.text === lagHeadline(status)) return true;
   if (name === 'source' && isOutageInVerdict(status)) return true;
   if (name === 'old_source' && code !== undefined) return code === verdict.code;
   const stated = `${verdict.text} ${verdict.detail}`;

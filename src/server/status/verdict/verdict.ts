@@ -205,12 +205,16 @@ function assess(status: Status, isConnecting: boolean, nowMs: number): Assessmen
       seconds: lag.seconds,
       side: 'destination',
       state: lag.seconds > LAG_ALERT_SECONDS ? 'bad' : 'warning',
-      text: `The standby is ${formatSeconds(lag.seconds)} behind the primary`,
+      text: lagHeadline(status),
       detail: `${formatEntries(lag.entries)} pending, ${formatBytes(lag.bytes)}.`,
       action: 'If the lag is shrinking, wait. Otherwise see EtcdSyncerLagging in docs/runbooks.md.',
     };
   }
   return assessReplicating(status);
+}
+
+export function lagHeadline({ lag }: Status): string {
+  return `The standby is ${formatSeconds(lag.seconds)} behind the primary`;
 }
 
 function assessAdoption(
