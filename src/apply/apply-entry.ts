@@ -71,7 +71,7 @@ export function applyPayload(
 function refuseUnknownField({ index, term, data }: Entry): void {
   const field = findUnknownField(data);
   if (field === undefined) return;
-  const message = `entry ${index} has ${field}, which the source's version of etcd may know and this etcd-syncer does not`;
+  const message = `entry ${index} has ${field}, which the primary's version of etcd may know and this etcd-syncer does not`;
   throw new SyncerError('SOURCE_ENTRY_UNKNOWN', message, { index, term });
 }
 

@@ -51,7 +51,7 @@ process.noDeprecation = true;
 
 const program = new Command('etcd-syncer')
   .description(
-    'A standby for etcd: joins the source cluster as a raft learner and replays its log on another cluster.',
+    'A standby for etcd: joins the primary as a raft learner and replays its log on another cluster.',
   )
   .version(VERSION)
   .exitOverride()

@@ -191,9 +191,10 @@ export class Cluster {
       await Promise.any(this.endpoints.map(ask));
       return true;
     } catch (failures) {
+      const name = this.#role === 'source' ? 'primary' : 'standby';
       for (const error of (failures as AggregateError).errors) {
         const { code, message } = toSyncerError(error);
-        this.#context.logger.info({ code, reason: message }, `the ${this.#role} does not respond`);
+        this.#context.logger.info({ code, reason: message }, `the ${name} does not respond`);
       }
       return false;
     }

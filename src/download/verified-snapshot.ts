@@ -65,8 +65,8 @@ export function clusterIdOfSnapshot(
   if (memberIds.some(id => membership.members.has(id))) return clusterId;
   const text =
     memberIds.length === 0
-      ? 'the source does not list its members, so the snapshot cannot be matched to it: give its ID with --cluster-id'
-      : 'the snapshot and the source have no member in common';
+      ? 'the primary does not list its members, so the snapshot cannot be matched to it: give its ID with --cluster-id'
+      : 'the snapshot and the primary have no member in common';
   throw new SyncerError('SNAPSHOT_FOREIGN', text);
 }
 

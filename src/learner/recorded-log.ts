@@ -14,11 +14,13 @@ export function recordedLog(context: Context, storage: Storage, clusterId: bigin
   const { config } = context;
   const download: RecordedLog['download'] = async (dir, maxBytes, signal) => {
     if (config.sourceEndpoints.length === 0)
-      throw new Error('its first base is a snapshot of the source, which needs --source-endpoints');
+      throw new Error(
+        'its first base is a snapshot of the primary, which needs --source-endpoints',
+      );
     using client = await sourceCluster(context).connect({ clusterId });
     const { dbSize } = await client.status();
     if (toNumber(dbSize) > maxBytes) {
-      const text = `the source's database has ${formatBytes(toNumber(dbSize))}, but the free disk space allows for ${formatBytes(Math.max(0, maxBytes))}`;
+      const text = `the primary's database has ${formatBytes(toNumber(dbSize))}, but the free disk space allows for ${formatBytes(Math.max(0, maxBytes))}`;
       throw new Error(text);
     }
     const sizes = await DatabaseSizes.open(context);

@@ -87,6 +87,6 @@ export async function discover(
   const isConnectionError = codes.size === 1 && ERROR_CODES[common].about === 'connection';
   throw new SyncerError(
     isConnectionError ? common : 'SOURCE_UNREACHABLE',
-    `could not reach any peer of the source: ${errors.map(({ message }) => message).join('; ')}`,
+    `could not reach any peer of the cluster: ${errors.map(({ message }) => message).join('; ')}`,
   );
 }

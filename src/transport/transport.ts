@@ -158,13 +158,13 @@ export class Transport {
         if (await this.#versions.poll(STRAGGLER_MS)) return;
         // All members may have moved since they were looked up.
         await this.#members.poll();
-        const text = `no member of the source reported its version: ${this.#versions.failure}`;
+        const text = `no member of the primary reported its version: ${this.#versions.failure}`;
         throw new SyncerError('SOURCE_UNREACHABLE', text);
       },
       {
         logger,
         signal,
-        what: "get the source's version",
+        what: "get the primary's version",
         isPermanent: () => false,
         onRetry: error => this.#options.onRetry?.(error),
       },

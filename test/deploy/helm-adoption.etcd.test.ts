@@ -117,7 +117,7 @@ describe("with the chart's configuration", { tags: ['helm'] }, () => {
         pod.configure(pair, 'replica');
       }
       const adopt = ['adopt', `--overwrite=${(await headerOf(pair.b)).id}`, '--yes'];
-      await expect(first.exec(...adopt)).rejects.toThrow('the source has another learner');
+      await expect(first.exec(...adopt)).rejects.toThrow('the primary has another learner');
       await second.exec('leave');
       await first.exec(...adopt);
       second.removeData();

@@ -280,7 +280,7 @@ const isAtStep: Readonly<Record<SnapshotStep, (instance: LinkedInstance) => bool
     return existsSync(dir) && readdirSync(dir).some(name => name.startsWith('receiving-'));
   },
   loaded: ({ syncer }) => {
-    const lastRun = syncer.output.split('"msg":"joined the source as a learner"').at(-1) ?? '';
+    const lastRun = syncer.output.split('"msg":"joined the primary as a learner"').at(-1) ?? '';
     return (
       /"msg":"(loading a snapshot|seeding)"/.test(lastRun) && !lastRun.includes('"msg":"seeded"')
     );

@@ -13,7 +13,7 @@ test.each([
 });
 
 test.each([
-  ['a member', true, waitingFor('all members of the destination')],
+  ['a member', true, waitingFor('all members of the new standby')],
   ['the first write', false, waitingForFirstWrite()],
 ])('a wait for %s counts against replica mode: %s', (_, expected, { code, message }) => {
   expect(isFault({ check: 'standby', state: 'warning', code, text: message })).toBe(expected);

@@ -390,7 +390,7 @@ describe('--from-source', () => {
       bootstrap(pair, '--from-source', `--snapshot-out=${folder.file(name)}`);
     const missingDir = await keepAs('none/kept.db');
     expect([missingDir.code, missingDir.output.includes('SNAPSHOT_WRITE: ')]).toEqual([3, true]);
-    expect(missingDir.output).not.toContain('joined the source as a learner');
+    expect(missingDir.output).not.toContain('joined the primary as a learner');
     // The name is valid, but too long with its temporary suffix. Checking the directory does not
     // reveal that.
     const result = await keepAs('x'.repeat(250));

@@ -25,7 +25,7 @@ test('after `leave`, a restart with --join does not add the learner again', asyn
   const args = [`--source-endpoints=${source.endpoints.join(',')}`, `--data-dir=${syncer.dataDir}`];
   // The second run finds nothing to remove, as it would if another instance had added a newer
   // learner.
-  for (const expected of ['Removed learner', 'is no longer a member of the source']) {
+  for (const expected of ['Removed learner', 'is no longer a member']) {
     // `leave` does not need the peer port.
     await using leave = new Program(['leave', ...args, '--peer-trusted-ca-file=/gone']);
     expect(await leave.exited(), leave.stderr).toBe(0);

@@ -68,7 +68,9 @@ test('an unreachable peer URL reports PEER_NOT_DIALED, and the learner is kept a
   rmSync(syncer.dataDir, { recursive: true });
   syncer.start(unreachableFlags);
   await expectReported(syncer, 'PEER_NOT_DIALED');
-  expect(syncer.output).toContain(`no source member can connect to the learner's peer URL ${url}`);
+  expect(syncer.output).toContain(
+    `no member of the primary can connect to the learner's peer URL ${url}`,
+  );
   await syncer.until(({ uptime_seconds }) => uptime_seconds > 12);
   expect(await source.etcdctl(['member', 'list'])).toBe(members);
 });

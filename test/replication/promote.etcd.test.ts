@@ -198,7 +198,7 @@ describe.concurrent('promote', () => {
     ]);
     expect(await program.exited(), program.stdout).toBe(3);
     expect(program.stderr).toContain('DATA_DIR');
-    expect(program.stderr).not.toContain('joined the source as a learner');
+    expect(program.stderr).not.toContain('joined the primary as a learner');
     await source.etcdctl(['put', 'key', 'later']);
     expect(await setup.pair.settledDifferences()).toEqual([]);
     expect((await syncer.status()).phase).toBe('replicating');

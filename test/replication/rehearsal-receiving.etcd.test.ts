@@ -234,7 +234,7 @@ test(
     const file = join(stale.dataDir, 'mirror-rehearsal.json');
     await writeFile(file, (await readFile(file, 'utf8')).replaceAll(first.httpAddress, nowhere));
     stale.start(['--dest-user=root:wrong']);
-    await untilBlocked('is still connected to the source');
+    await untilBlocked('is still connected to the primary');
     expect(await learnersOf(source)).toEqual(learners);
 
     // It may replace a dead one, which the elected instance then takes back for good.

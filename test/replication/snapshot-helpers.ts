@@ -66,7 +66,7 @@ export async function loseDataDir(pair: Pair): Promise<void> {
 
 /** Counts the log lines with this message in the most recent run. */
 export function countInLastRun(output: string, message: string): number {
-  const last = output.split('"msg":"joined the source as a learner"').at(-1) ?? '';
+  const last = output.split('"msg":"joined the primary as a learner"').at(-1) ?? '';
   return last.split(`"msg":"${message}"`).length - 1;
 }
 

@@ -78,7 +78,7 @@ describe.each(IS_NIGHTLY ? steps : few)('from $from to $to', ({ older, newer }) 
     expect(await pair.settledDifferences()).toEqual([]);
     // The same learner and log were used throughout.
     expect(syncer.output).not.toContain('received a snapshot');
-    expect(syncer.output.split('joined the source as a learner')).toHaveLength(2);
+    expect(syncer.output.split('joined the primary as a learner')).toHaveLength(2);
   });
 });
 

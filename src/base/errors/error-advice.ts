@@ -48,7 +48,7 @@ function describeEffect({
   const exits = `the command that reports it exits with code ${isUsage === true ? 2 : 3}`;
   // See SourceFailures in src/mirror/source-failures.ts.
   return about === 'source' && appliesTo.includes('zookeeper')
-    ? `${exits}. With --source=zookeeper, \`run\` may stay up without replicating, to renew the destination's leases`
+    ? `${exits}. With --source=zookeeper, \`run\` may stay up without replicating, to renew the standby's leases`
     : exits;
 }
 

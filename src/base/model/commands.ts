@@ -28,7 +28,7 @@ export const COMMAND_FORMS = {
   reset: ['reset'],
   release: ['release'],
   undo: ['undo'],
-  probe: 'writes only its own key, at the source',
+  probe: 'writes only its own key, at the primary',
   init: 'sets up a new pair',
   preflight: READS,
   config: READS,

@@ -54,7 +54,7 @@ function findFlagConflict(flags: CheckFlags, hasScope: boolean): string | undefi
   }
   if (flags.yes === true && flags.repair !== true) return '--yes needs --repair';
   if (flags.snapshot !== undefined && (flags.logins ?? flags.resume) !== undefined) {
-    return '--logins and --resume need a running source, and cannot be combined with --snapshot';
+    return '--logins and --resume need a running primary, and cannot be combined with --snapshot';
   }
   if (flags.snapshot !== undefined && flags.repair === true) {
     return '--repair cannot be combined with --snapshot: a repair needs the current state of the primary';

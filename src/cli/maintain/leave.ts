@@ -26,7 +26,7 @@ release is interrupted, run it again.`;
 
 export function leaveCommand(parent: Command): void {
   addOptions(parent.command('leave'), 'leave')
-    .description("remove etcd-syncer's learner from the source; a running etcd-syncer then exits")
+    .description("remove etcd-syncer's learner from the primary; a running etcd-syncer then exits")
     .option(
       '--release-standby',
       'also make the standby an ordinary, writable cluster (replica mode)',
@@ -42,10 +42,11 @@ export function leaveCommand(parent: Command): void {
 async function leaveSourceOnly(config: Config): Promise<void> {
   const logger = createLogger({ level: config.logLevel, format: config.logFormat });
   const { memberId, wasMember, note } = await leaveSource(contextOf(config, logger));
+  // These name no role, because after a failover the learner's cluster is no longer the primary.
   process.stdout.write(
     wasMember
-      ? `Removed learner ${memberId.toString(16)} from the source.\n`
-      : `Learner ${memberId.toString(16)} is no longer a member of the source.\n`,
+      ? `Removed learner ${memberId.toString(16)}.\n`
+      : `Learner ${memberId.toString(16)} is no longer a member.\n`,
   );
   if (note !== undefined) process.stdout.write(`${printable(note)}\n`);
   if (config.mode === 'replica' && !(await isMarkedPromoted(config.dataDir)))
@@ -63,14 +64,14 @@ async function leaveBoth(config: Config, current: Config): Promise<void> {
   const released = await releaseStandby(contextOf(config, stderrLogger(config)), signal);
   const cluster = `Cluster ${released.clusterId.toString(16)} (${printable(released.members)})`;
   for (const id of released.learners?.removed ?? [])
-    process.stdout.write(`Removed learner ${id.toString(16)} from the source.\n`);
+    process.stdout.write(`Removed learner ${id.toString(16)} from the primary.\n`);
   process.stdout.write(
     released.wasStandby
       ? `${cluster} is released: it has its own leader, and accepts writes.\n`
       : `${cluster} has no virtual members, so there was nothing to release.\n`,
   );
   for (const id of released.learners?.kept ?? []) {
-    const text = `The source has another learner. If it is a lost instance's, run \`etcdctl member remove ${id.toString(16)}\`.\n`;
+    const text = `The primary has another learner. If it is a lost instance's, run \`etcdctl member remove ${id.toString(16)}\`.\n`;
     process.stdout.write(completeEtcdctl(text, current, false));
   }
   if (existsSync(config.dataDir.instances))

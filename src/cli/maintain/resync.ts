@@ -19,7 +19,7 @@ Examples:
   etcd-syncer resync --config=/etc/etcd-syncer/config.yaml
   etcd-syncer resync --source-endpoints=10.0.0.1:2379 --dest-endpoints=10.1.0.1:2379
 
-Use this after the source was restored from a backup, started with --force-new-cluster, or rebuilt. It needs no
+Use this after the primary was restored from a backup, started with --force-new-cluster, or rebuilt. It needs no
 data directory, and can run on any host that reaches both clusters.
 
 Exit code 0: the resync was requested, now or earlier; 3: it was not, with the reason in the output.`;
@@ -33,7 +33,7 @@ interface ResyncFlags {
 export function resyncCommand(parent: Command): void {
   addOptions(parent.command('resync'), 'run')
     .description(
-      'resynchronize the destination after the source was restored from a backup or rebuilt',
+      'resynchronize the standby after the primary was restored from a backup or rebuilt',
     )
     .option('--dry-run', 'show the findings and the plan without changing anything')
     .option('--force', 'resynchronize even if there is no sign that it is needed')
@@ -76,7 +76,7 @@ function resyncText(report: ResyncReport, dryRun: boolean): string {
   const { clusterId, sourceRevision, reason, before, next } = report;
   const at = sourceRevision === undefined ? '' : `, at revision ${sourceRevision}`;
   const lines = [
-    `Source:   cluster ${clusterId.toString(16)}${at}`,
+    `Primary:  cluster ${clusterId.toString(16)}${at}`,
     `Standby:  ${before === undefined ? 'no checkpoint' : describeCheckpoint(before)}`,
     `Found:    ${reason}`,
     '',
@@ -87,7 +87,7 @@ function resyncText(report: ResyncReport, dryRun: boolean): string {
   const isInitialCopy = before === undefined && next !== undefined;
   lines.push(
     'Every etcd-syncer of this pair starts over automatically: within a minute if it is running, otherwise at its next start.',
-    'The active instance compares the standby with the current source and rewrites what differs. Matching data is kept.',
+    'The active instance compares the standby with the current primary and rewrites what differs. Matching data is kept.',
     ...(isInitialCopy
       ? []
       : [

@@ -24,6 +24,6 @@ export async function completeConfig(config: Config): Promise<Config> {
  */
 export function requireMirror(command: string, { mode }: Config): void {
   if (mode === 'mirror') return;
-  const text = `${command} needs --mode=mirror: with --mode=replica, \`run\` seeds the standby and compares hashes itself, and \`adopt --overwrite\` starts again after the source was restored or rebuilt`;
+  const text = `${command} needs --mode=mirror: with --mode=replica, \`run\` seeds the standby and compares hashes itself, and \`adopt --overwrite\` starts again after the primary was restored or rebuilt`;
   throw new SyncerError('CONFIG_INVALID', text);
 }

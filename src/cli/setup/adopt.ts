@@ -18,9 +18,9 @@ Examples:
   etcd-syncer adopt --config=/etc/etcd-syncer/config.yaml --overwrite=cdf818194e3a8c32
 
 \`run\` adopts an empty cluster by itself. Use this command to convert a mirror, to start again after a divergence,
-or to confirm the direction if the source is empty too. Stop etcd-syncer first, and use the host and options of
-\`run\`. It saves the destination's data in --data-dir, removes the old learner and local log, and leaves the
-destination without a leader. The next \`run\` replaces its data; until then, \`leave --release-standby\` gives it back.
+or to confirm the direction if the primary is empty too. Stop etcd-syncer first, and use the host and options of
+\`run\`. It saves the new standby's data in --data-dir, removes the old learner and local log, and leaves the
+cluster without a leader. The next \`run\` replaces its data; until then, \`leave --release-standby\` gives it back.
 
 Exit code 0: adopted, or ready in a dry run; 3: refused or rolled back, with the reason in the output.`;
 
@@ -34,7 +34,7 @@ export function adoptCommand(parent: Command): void {
   addOptions(parent.command('adopt'), 'run')
     .description('make a cluster that has data the standby, after saving that data (replica mode)')
     .option('--overwrite <cluster-id>', "the destination's cluster ID, in hex", parseClusterId)
-    .option('--force', 'with --overwrite: also replace data that is not a copy of the source')
+    .option('--force', 'with --overwrite: also replace data that is not a copy of the primary')
     .option('--dry-run', 'show the plan without changing anything')
     .option('--yes', 'do not ask for confirmation')
     .option('--json', 'print the result as a JSON object')
@@ -50,7 +50,7 @@ export function adoptCommand(parent: Command): void {
       modeOf(config).validateOptions(config);
       await modeOf(config).validateFiles(config, process.env);
 
-      const question = "Replace the destination's data with the source's?";
+      const question = "Replace the new standby's data with the primary's?";
       const report = await adoptDestination(contextOf(config, stderrLogger(config)), {
         ...flags,
         confirm: plan => confirm(`${reportText(plan, config)}${question}`, flags),

@@ -52,14 +52,14 @@ interface BootstrapFlags extends StandbyFlags {
 
 export function bootstrapCommand(parent: Command): void {
   addOptions(parent.command('bootstrap'), 'bootstrap')
-    .description('seed a destination from a snapshot, or build the database file for a new standby')
+    .description('seed a standby from a snapshot, or build the database file for a new one')
     .option(
       '--snapshot <file>',
       'a file from `etcdctl snapshot save`, or the database of a stopped member',
     )
     .option(
       '--from-source',
-      'seed from the running source, using the snapshot or log that its leader sends to the learner; with --standby-out, take a snapshot instead',
+      'seed from the running primary, using the snapshot or log that its leader sends to the learner; with --standby-out, take a snapshot instead',
     )
     .option(
       '--snapshot-out <file>',
@@ -67,13 +67,10 @@ export function bootstrapCommand(parent: Command): void {
     )
     .option(
       '--cluster-id <hex>',
-      "the source's cluster ID, if the source is unreachable",
+      "the primary's cluster ID, if the primary is unreachable",
       parseClusterId,
     )
-    .option(
-      '--dry-run',
-      'with --snapshot: show what would change without writing to the destination',
-    )
+    .option('--dry-run', 'with --snapshot: show what would change without writing to the standby')
     .option(
       '--standby-out <file>',
       'write a database file from which `etcdutl snapshot restore` creates a new standby',
@@ -85,7 +82,7 @@ export function bootstrapCommand(parent: Command): void {
     )
     .option(
       '--standby-revision <n>',
-      "with --standby-out: the standby's initial revision, which must exceed any that the source will ever reach (default: 10^12 above the source's, rounded up)",
+      "with --standby-out: the standby's initial revision, which must exceed any that the primary will ever reach (default: 10^12 above the primary's, rounded up)",
       parseCount,
     )
     .option('--json', 'print the result as a JSON object')
@@ -177,7 +174,7 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
   if (caughtUpIndex === undefined)
     throw new SyncerError(
       'INTERRUPTED',
-      'interrupted before the destination had caught up: run the same command again to resume',
+      'interrupted before the standby had caught up: run the same command again to resume',
     );
   if (flags.snapshotOut !== undefined && !existsSync(flags.snapshotOut)) {
     logger.warn(
@@ -187,7 +184,7 @@ async function fromSource(config: Config, flags: BootstrapFlags, logger: Logger)
   process.stdout.write(
     flags.json === true
       ? `${JSON.stringify({ index: caughtUpIndex })}\n`
-      : `The destination is at entry ${caughtUpIndex}.\n`,
+      : `The standby is at entry ${caughtUpIndex}.\n`,
   );
 }
 
@@ -195,11 +192,11 @@ function reportText(report: BootstrapReport, { dryRun }: BootstrapFlags): string
   const { clusterId, index, revision, preview, checkpoint, operations } = report;
   const from = `Snapshot: entry ${index}, revision ${revision}, cluster ${clusterId.toString(16)}.\n`;
   if (preview === undefined) {
-    const position = `${from}The destination is at entry ${checkpoint}`;
+    const position = `${from}The standby is at entry ${checkpoint}`;
     if (!report.comparisonDue) return `${position}; ${operations} puts and deletes were applied.\n`;
     return dryRun === true
-      ? `${position} and must be compared with the source.\nThis snapshot is too old to show what would change; use a newer one. Nothing was written.\n`
-      : `${position}; ${operations} puts and deletes were applied.\nIt must still be compared with the source. The next \`run\` does that, and may delete keys.\n`;
+      ? `${position} and must be compared with the primary.\nThis snapshot is too old to show what would change; use a newer one. Nothing was written.\n`
+      : `${position}; ${operations} puts and deletes were applied.\nIt must still be compared with the primary. The next \`run\` does that, and may delete keys.\n`;
   }
   const { keys, puts, deletes, leaseGrants, authChanges } = preview;
   const auth =

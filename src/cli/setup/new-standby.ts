@@ -52,7 +52,7 @@ function formatInstructions(
   run: string,
 ): string {
   const summary = [
-    `${out} contains the source's data at revision ${sourceRevision}, entry ${index}.`,
+    `${out} contains the primary's data at revision ${sourceRevision}, entry ${index}.`,
     `The standby starts at revision ${revision}${isAuthOn ? ', with auth enabled' : ''}.`,
     ...held.map(what => `Auth change not applied: ${printable(what)}`),
   ];

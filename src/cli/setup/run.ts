@@ -36,7 +36,7 @@ function examplesFor(configuration: Configuration): string {
 
 export function runCommand(parent: Command): void {
   addOptions(parent.command('run'), 'run')
-    .description('replicate from the source to the destination until stopped')
+    .description('replicate from the primary to the standby until stopped')
     .addHelpText('before', ({ command }) => examplesFor(chosenConfiguration(command)))
     .action(async options => {
       limitHeapGrowth();

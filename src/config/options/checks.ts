@@ -9,7 +9,7 @@ export const CHECKS_OPTIONS = {
     default: '0',
     placeholder: '<duration>',
     plausibleSeconds: { min: 60, unit: 'm' },
-    help: 'how often to compare the destination with the source, as `check` does (in replica mode: by hash); needs --source-endpoints; 0 = never',
+    help: 'how often to compare the standby with the primary, as `check` does (in replica mode: by hash); needs --source-endpoints; 0 = never',
     commands: ['run'],
     appliesTo: APPLIES.etcdSource,
     refusedIn: {

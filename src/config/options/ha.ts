@@ -37,7 +37,7 @@ export const HA_OPTIONS = {
     default: '2s',
     placeholder: '<duration>',
     plausibleSeconds: { max: 300 },
-    help: "how long the active instance may be unresponsive before another takes over; the effective minimum is 1.5 times the destination's election timeout",
+    help: "how long the active instance may be unresponsive before another takes over; the effective minimum is 1.5 times the standby's election timeout",
     commands: ['run', 'promote'],
     appliesTo: APPLIES.mirror,
     needs: { option: 'ha' },

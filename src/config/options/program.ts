@@ -3,7 +3,7 @@ import { DataDir } from '../../storage/data-dir/data-dir.ts';
 import { COMMANDS_USING, file, type OptionTable, type ValuesOf } from '../option.ts';
 import { duration, flag, logLevel, logSize, path, word } from '../values.ts';
 
-const NEEDS_RAFT_LOG = "the history consists of the source's raft log, which needs --source=raft";
+const NEEDS_RAFT_LOG = "the history consists of the primary's raft log, which needs --source=raft";
 
 /** Options for the process itself: its data directory, configuration file and logging. */
 export const PROGRAM_OPTIONS = {
@@ -19,7 +19,7 @@ export const PROGRAM_OPTIONS = {
     schema: logSize,
     default: '8GiB',
     placeholder: '<size>',
-    help: 'maximum size of the local log of entries; when it is reached, new entries wait at the source',
+    help: 'maximum size of the local log of entries; when it is reached, new entries wait at the primary',
     commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.etcdSource,
   },
@@ -28,7 +28,7 @@ export const PROGRAM_OPTIONS = {
     default: '0',
     placeholder: '<duration>',
     plausibleSeconds: { min: 3_600, unit: 'h' },
-    help: "keep the source's writes for this long, such as 24h, for `history`, `undo` and `restore`; uses up to --log-max-size and four snapshots in addition to the log; 0 keeps none",
+    help: "keep the primary's writes for this long, such as 24h, for `history`, `undo` and `restore`; uses up to --log-max-size and four snapshots in addition to the log; 0 keeps none",
     commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.learner,
     refusedIn: { watch: NEEDS_RAFT_LOG, zookeeper: NEEDS_RAFT_LOG },
@@ -36,7 +36,7 @@ export const PROGRAM_OPTIONS = {
   afterPromote: {
     schema: flag,
     default: false,
-    help: 'if the destination is already promoted, finish any remaining promotion steps and watch the old source instead of exiting with an error',
+    help: 'if the standby is already promoted, finish any remaining promotion steps and watch the old primary instead of exiting with an error',
     commands: ['run'],
     appliesTo: APPLIES.always,
   },

@@ -3,7 +3,7 @@ import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } fro
 import { flag, list, peerUrl, portRange, word } from '../values.ts';
 
 const NOT_FORWARDED =
-  'writes at the destination would succeed there and never reach the source; only --mode=replica forwards them';
+  'writes at the standby would succeed there and never reach the primary; only --mode=replica forwards them';
 
 /**
  * The --mode option, and the options for replica mode, in which etcd-syncer is the raft leader of
@@ -14,7 +14,7 @@ export const REPLICA_OPTIONS = {
     schema: word('mirror', 'replica'),
     default: 'mirror',
     placeholder: '<mode>',
-    help: 'mirror writes to any cluster through its client API; replica acts as the raft leader of a new, empty cluster, which then has the same revisions as the source: see replica-mode.md',
+    help: 'mirror writes to any cluster through its client API; replica acts as the raft leader of a new, empty cluster, which then has the same revisions as the primary: see replica-mode.md',
     commands: COMMANDS_USING.destinationClient,
     appliesTo: APPLIES.always,
   },
@@ -87,7 +87,7 @@ export const REPLICA_OPTIONS = {
   forwardWrites: {
     schema: flag,
     default: false,
-    help: "forward writes and keepalives from the standby's clients to the source, so that clients can move before the promotion; a switchover or failback turns it on unless it is explicitly false",
+    help: "forward writes and keepalives from the standby's clients to the primary, so that clients can move before the promotion; a switchover or failback turns it on unless it is explicitly false",
     commands: ['run'],
     appliesTo: ['replica'],
     refusedIn: { raft: NOT_FORWARDED, watch: NOT_FORWARDED, zookeeper: NOT_FORWARDED },

@@ -5,7 +5,7 @@ import { duration, flag, list, text, wholeSeconds, word } from '../values.ts';
 const COPIES_ALL_KEYS =
   'the standby is an exact copy, and would receive every key under its own name';
 const COPIES_ALL_USERS =
-  "the standby is an exact copy, and would receive all of the source's users and roles";
+  "the standby is an exact copy, and would receive all of the primary's users and roles";
 
 /**
  * Options that select which keys, users and leases are replicated, and how they appear at the
@@ -51,7 +51,7 @@ export const REPLICATION_OPTIONS = {
     default: '10m',
     placeholder: '<duration>',
     plausibleSeconds: { min: 60, unit: 'm' },
-    help: "minimum TTL of leases at the destination, so that they survive a shorter outage of etcd-syncer; a new value applies only to leases granted afterwards; 0 = use the source's TTL",
+    help: "minimum TTL of leases at the standby, so that they survive a shorter outage of etcd-syncer; a new value applies only to leases granted afterwards; 0 = use the primary's TTL",
     commands: COMMANDS_USING.replication,
     appliesTo: APPLIES.mirror,
   },
@@ -59,7 +59,7 @@ export const REPLICATION_OPTIONS = {
     schema: word('replicate', 'skip'),
     default: 'replicate',
     placeholder: '<mode>',
-    help: "replicate (copy users, roles and whether auth is enabled) or skip (leave the destination's unchanged)",
+    help: "replicate (copy users, roles and whether auth is enabled) or skip (leave the standby's unchanged)",
     commands: COMMANDS_USING.writing,
     appliesTo: APPLIES.etcdMirror,
     fixedIn: { zookeeper: 'skip', replica: 'replicate' },

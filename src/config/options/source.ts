@@ -17,7 +17,7 @@ export const SOURCE_OPTIONS = {
     schema: word('raft', 'watch', 'zookeeper'),
     default: 'raft',
     placeholder: '<kind>',
-    help: 'how to read the source: raft joins it as a learner, watch uses only its client URLs, zookeeper replicates a ZooKeeper ensemble',
+    help: 'how to read the primary: raft joins it as a learner, watch uses only its client URLs, zookeeper replicates a ZooKeeper ensemble',
     commands: COMMANDS_USING.source,
     appliesTo: APPLIES.always,
   },

@@ -111,7 +111,7 @@ export class ResponseCompression {
     if (this.#mode !== 'off')
       this.#logger.info(
         { reason: errorText(error) },
-        'the source refuses gzip, reading without it',
+        'the primary refuses gzip, reading without it',
       );
     this.#mode = 'off';
     this.#isOn = false;
@@ -168,6 +168,6 @@ export class ResponseCompression {
   #switch(isOn: boolean, settlesFromMs: number, reason: string): void {
     this.#isOn = isOn;
     this.#settledMs = settlesFromMs + SETTLE_MS;
-    this.#logger.info({ reason }, `reading from the source ${isOn ? 'with' : 'without'} gzip`);
+    this.#logger.info({ reason }, `reading from the primary ${isOn ? 'with' : 'without'} gzip`);
   }
 }

@@ -172,13 +172,13 @@ const KNOWN_TEXTS: readonly (readonly [text: string, code: ErrorCode])[] = [
 ];
 
 const REQUEST_BYTES_HINT =
-  "lower --max-request-bytes to match the destination's --max-request-bytes, or raise the destination's limit";
+  "lower --max-request-bytes to match that cluster's --max-request-bytes, or raise its limit";
 
 /** Advice for the operator when a server or proxy has a lower limit than etcd-syncer. */
 const LIMIT_HINTS: readonly (readonly [text: string, hint: string])[] = [
   [
     'too many operations in txn request',
-    "lower --max-txn-ops to match the destination's --max-txn-ops, or raise the destination's limit",
+    "lower --max-txn-ops to match that cluster's --max-txn-ops, or raise its limit",
   ],
   ['request is too large', REQUEST_BYTES_HINT],
   [REQUEST_TOO_LARGE, REQUEST_BYTES_HINT],

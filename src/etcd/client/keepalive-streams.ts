@@ -137,7 +137,7 @@ export class KeepaliveStreams {
       const stream = { call, endpoint, openedMs, unanswered: new Set<bigint>(), waitingSinceMs: 0 };
       call.on('data', (response: pb.LeaseKeepAliveResponse) => this.#onResponse(stream, response));
       call.on('error', (error: ServiceError) => this.#onStreamError(stream, error));
-      call.on('end', () => this.#onStreamBroken(stream, 'closed by the destination'));
+      call.on('end', () => this.#onStreamBroken(stream, 'closed by the server'));
       if (this.#stopped) call.cancel();
       else this.#open = [...this.#open, stream];
     } catch (error) {

@@ -69,7 +69,7 @@ export async function acquireLearner(
     {
       logger,
       signal,
-      what: 'find the learner in the source',
+      what: 'find the learner in the primary',
       maxDelayMs: 2_000,
       onRetry,
     },
@@ -78,7 +78,7 @@ export async function acquireLearner(
   if (unlisted.length > 0) {
     logger.warn(
       { urls: unlisted },
-      'the source does not list these peer URLs of the learner, and will not dial them: start with --join to add them',
+      'the primary does not list these peer URLs of the learner, and will not dial them: start with --join to add them',
     );
   }
   if (storedIdentity !== undefined && storedIdentity.memberId !== membership.memberId) {

@@ -33,7 +33,7 @@ export async function verifyFormerLearner(options: FormerLearnerOptions): Promis
   if (formerId === membership.memberId || (await isKnown(options))) return;
   await pause(RECHECK_MS, signal);
   if (await isKnown(options)) return;
-  const text = `no source member has a record of the former learner ${formerId.toString(16)}: the source was restored from a backup or rebuilt`;
+  const text = `no member of the primary has a record of the former learner ${formerId.toString(16)}: the source was restored from a backup or rebuilt`;
   throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }
 
@@ -64,7 +64,7 @@ async function isKnown({ http, membership, formerId }: FormerLearnerOptions): Pr
   const replies = answers.flatMap(answer => (answer.status === 'fulfilled' ? [answer.value] : []));
   if (replies.length > 0) return !replies.includes(false);
   const reasons = answers.map(answer => ('reason' in answer ? errorText(answer.reason) : ''));
-  const text = `could not check whether the source knows the former learner: ${reasons.join('; ')}`;
+  const text = `could not check whether the primary knows the former learner: ${reasons.join('; ')}`;
   throw new SyncerError('SOURCE_UNREACHABLE', text);
 }
 

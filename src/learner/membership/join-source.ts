@@ -45,7 +45,7 @@ export async function joinSource(options: JoinOptions): Promise<bigint> {
     return await addLearner(options.source, options.advertiseUrls);
   } catch (error) {
     if (!(options.isReplacement && isEtcdError(error, 'unhealthy cluster'))) throw error;
-    options.logger.info('the source is missing a member; proposing the learner through raft');
+    options.logger.info('the primary is missing a member; proposing the learner through raft');
     return await proposeLearner(options, newMemberId());
   }
 }
@@ -60,7 +60,7 @@ export async function requireReachableMember(
     await Promise.any(voters.map(async voter => await fetchMembers(http, await http.urlOf(voter))));
   } catch (cause) {
     const reasons = cause instanceof AggregateError ? cause.errors.map(errorText) : [];
-    const text = `the source is running, but no member answers at the URLs that the learner would dial: ${reasons.join('; ')}. Set --source-peers to addresses that reach the members from this host`;
+    const text = `the primary is running, but no member answers at the URLs that the learner would dial: ${reasons.join('; ')}. Set --source-peers to addresses that reach the members from this host`;
     throw new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
   }
 }

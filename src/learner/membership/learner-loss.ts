@@ -55,6 +55,6 @@ async function checkForLoss({
 }
 
 function learnerLost(reason: string): SyncerError {
-  const text = `the source no longer knows the learner, and may have been restored from a backup: ${reason}`;
+  const text = `the primary no longer knows the learner, and may have been restored from a backup: ${reason}`;
   return new SyncerError('SEAT_REMOVED', text);
 }

@@ -90,7 +90,7 @@ export async function findLearner(options: FindLearnerOptions): Promise<LearnerM
   if (sourcePeers.length > 0) await requireReachableMember(http, views[0]?.members ?? []);
   await options.beforeAdding?.(clusterOf(views));
   const id = await joinSource({ ...options, source });
-  options.logger.info({ member_id: formatId(id) }, 'added a learner to the source');
+  options.logger.info({ member_id: formatId(id) }, 'added a learner to the primary');
   const added = membershipIn({ ...options, memberId: id }, await readViews());
   if (added === undefined) throw notListed();
   return added;
@@ -112,7 +112,7 @@ async function dropStaleViews(
   if (doAgree || source === undefined || memberId !== undefined) return views;
   const listing = untilMembersAreCurrent(options).then(() => listMembers(source));
   const current = await listing.catch((error: unknown) => {
-    logger.info({ reason: errorText(error) }, "could not read the source's current members");
+    logger.info({ reason: errorText(error) }, "could not read the primary's current members");
     return undefined;
   });
   // A grpc-proxy lists itself, with cluster ID 0.
@@ -188,7 +188,7 @@ export async function findCluster(
 ): Promise<ClusterView> {
   const [view] = await discover(options.http, await peersOf(options));
   if (view === undefined)
-    throw new SyncerError('SOURCE_UNREACHABLE', 'no source member answers at its peer URL');
+    throw new SyncerError('SOURCE_UNREACHABLE', 'no member of the primary answers at its peer URL');
   return view;
 }
 
@@ -203,7 +203,7 @@ function isReplicaStandby({ members }: ClusterView): boolean {
 /** All views belong to the same cluster. */
 function clusterOf([view]: readonly ClusterView[]): bigint {
   if (view === undefined)
-    throw new SyncerError('SOURCE_UNREACHABLE', 'no source member answers at its peer URL');
+    throw new SyncerError('SOURCE_UNREACHABLE', 'no member of the primary answers at its peer URL');
   return view.clusterId;
 }
 
@@ -279,7 +279,7 @@ function learnerMissing({ name, advertiseUrls, source }: FindLearnerOptions): Sy
   const command = addCommand(name, advertiseUrls, source && [source.endpoint]);
   return new SyncerError(
     'SEAT_MISSING',
-    `the source has no member with this instance's peer URL; run: ${command}`,
+    `the primary has no member with this instance's peer URL; run: ${command}`,
     {
       command,
     },

@@ -91,7 +91,7 @@ export function planLearner(facts: LearnerFacts): LearnerPlan {
     // A source that had one member cannot commit anything without its second voter, not even that
     // voter's removal.
     const restartAdvice = `restart the instance at ${voter.peerUrls.join(', ')} with its data directory`;
-    const text = `learner ${id} of another instance was promoted to voter, and no process is voting for it: ${restartAdvice}; or, if the source has a leader, run: ${command}`;
+    const text = `learner ${id} of another instance was promoted to voter, and no process is voting for it: ${restartAdvice}; or, if the primary has a leader, run: ${command}`;
     throw new SyncerError('SEAT_PROMOTED', text, { command });
   }
   const failedAttempts = keep === undefined ? (record?.fruitless ?? 0) : 0;

@@ -22,8 +22,8 @@ export async function promotedLearnerError(
   const cause =
     manager === undefined
       ? 'Either `member promote` was run, or a cluster manager such as k3s, RKE2 or an operator promotes every learner'
-      : `The source appears to be managed by ${manager}`;
+      : `The primary appears to be managed by ${manager}`;
   const command = addCommand(config.name, advertiseUrls(config), ownEndpoints('source', config));
-  const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself from the source; --join will not add another. ${cause}. Once learners are no longer promoted, run: ${command}`;
+  const text = `learner ${memberId.toString(16)} was promoted to voter and has removed itself from the primary; --join will not add another. ${cause}. Once learners are no longer promoted, run: ${command}`;
   return new SyncerError('SEAT_PROMOTED', text, { command });
 }

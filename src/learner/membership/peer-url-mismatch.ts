@@ -38,7 +38,7 @@ export function detectPeerUrlMismatch(sourceViews: SourceViews): SyncerError | u
   const urls = (sourcePeers.length > 0 ? sourcePeers : misrouted.peerUrls).join(', ');
   const reachable = misrouted.peerUrls.map(url => url.replace(HOST, '//HOST')).join(',');
   const command = `etcdctl member update ${id} --peer-urls=${reachable} --endpoints=${endpoints.join(',')}`;
-  const text = `peer URL ${urls} of source member ${id} leads to a different server from this host, as a localhost address would. Make the member listen on an address that all hosts can reach and run: ${command}; or set --source-peers to addresses that reach the source from here`;
+  const text = `peer URL ${urls} of the primary's member ${id} leads to a different server from this host, as a localhost address would. Make the member listen on an address that all hosts can reach and run: ${command}; or set --source-peers to addresses that reach the primary from here`;
   return new SyncerError('PEER_ELSEWHERE', text, { command });
 }
 

@@ -97,7 +97,7 @@ export async function requireKnownLearner(
 export async function requireSourceLeader(context: Context): Promise<void> {
   const { sourceEndpoints, sourcePeers } = context.config;
   using source = await openSource(context);
-  let failure: unknown = new SyncerError('SOURCE_UNREACHABLE', 'the source has no leader');
+  let failure: unknown = new SyncerError('SOURCE_UNREACHABLE', 'the primary has no leader');
   const peersAt = async (endpoint: string): Promise<readonly string[]> => {
     try {
       using client = await sourceCluster(context).connect({ endpoints: [endpoint] });

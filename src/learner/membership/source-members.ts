@@ -106,7 +106,7 @@ export async function slotTaken(source: EtcdClient, cause: SyncerError): Promise
   if (learner === undefined) return cause;
   const id = learner.id.toString(16);
   const remove = `etcdctl member remove ${id} --endpoints=${source.endpoints.join(',')}`;
-  const text = `learner ${id} (${learner.peerUrls.join(',')}) occupies the source's learner slot. If it belongs to an etcd-syncer that is no longer in use, run: \`${remove}\``;
+  const text = `learner ${id} (${learner.peerUrls.join(',')}) occupies the primary's learner slot. If it belongs to an etcd-syncer that is no longer in use, run: \`${remove}\``;
   return new SyncerError('SEAT_SLOT_TAKEN', text, cause.details, { cause });
 }
 
@@ -127,7 +127,7 @@ export async function removeMember(source: EtcdClient, id: bigint): Promise<bool
  * addition yet.
  */
 export function notListed(cause?: unknown): SyncerError {
-  const text = "the source's members do not list the learner yet";
+  const text = "the primary's members do not list the learner yet";
   return new SyncerError('SOURCE_UNREACHABLE', text, {}, { cause });
 }
 

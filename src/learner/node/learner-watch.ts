@@ -45,7 +45,7 @@ export class LearnerWatch {
   handleConfChange(entry: Entry): void {
     const { peers, onPeers } = this.#options;
     const change = peers.apply(entry);
-    if (change === 'removed') this.#handleRemoved('the learner was removed from the source');
+    if (change === 'removed') this.#handleRemoved('the learner was removed from the primary');
     else if (change === 'promoted') this.handlePromoted();
     else if (change === 'peers') onPeers();
   }
@@ -73,7 +73,7 @@ export class LearnerWatch {
     this.#options.report(
       new SyncerError(
         'SEAT_PROMOTED',
-        'the learner was promoted to voter; removing it from the source',
+        'the learner was promoted to voter; removing it from the primary',
       ),
     );
     this.#proposeRemoval();

@@ -56,7 +56,7 @@ export class RaftEvents {
         this.#handleLostLog(event.acknowledged, event.last);
         return;
       case 'diverged': {
-        const text = `entry ${event.index} at the source differs from the one it committed earlier: the source was restored, rebuilt, or forced to continue without its last writes`;
+        const text = `entry ${event.index} at the primary differs from the one it committed earlier: the primary was restored, rebuilt, or forced to continue without its last writes`;
         onFailed(new SyncerError('SOURCE_HISTORY_DIVERGED', text));
         return;
       }
@@ -107,7 +107,7 @@ export class RaftEvents {
     const leaderCommit = await readIndex.request(timeoutMs, signal, staleLeader);
     this.#isComparing = false;
     if (leaderCommit === undefined || leaderCommit >= commit) return;
-    const text = `the source's commit index went back to ${leaderCommit} from ${commit}`;
+    const text = `the primary's commit index went back to ${leaderCommit} from ${commit}`;
     onFailed(new SyncerError('SOURCE_HISTORY_DIVERGED', text));
   }
 

@@ -142,7 +142,7 @@ function sleepUnlessAborted(ms: number, signal: AbortSignal): Promise<boolean> {
 }
 
 const QUOTA_ADVICE =
-  'raise --quota-backend-bytes on the source, or seed from a backup file with `bootstrap --snapshot`';
+  'raise --quota-backend-bytes on the primary, or seed from a backup file with `bootstrap --snapshot`';
 
 function quotaError(sender: bigint, reason: string): SyncerError {
   const text = `aborted the snapshot transfer from member ${sender.toString(16)}: ${reason}; ${QUOTA_ADVICE}`;
@@ -150,7 +150,7 @@ function quotaError(sender: bigint, reason: string): SyncerError {
 }
 
 function repeatedSnapshotsError(rounds: number): SyncerError {
-  const text = `the source sent ${rounds} snapshots in a row: each time, the leader discarded the following entries before the learner received them`;
+  const text = `the primary sent ${rounds} snapshots in a row: each time, the leader discarded the following entries before the learner received them`;
   return new SyncerError('SNAPSHOT_ROUNDS', text);
 }
 
@@ -160,7 +160,7 @@ function quotaUnknown(size: DatabaseSize): SyncerError {
 }
 
 function sizeUnknown(sender: bigint): SyncerError {
-  const text = `member ${sender.toString(16)} is sending a snapshot but does not report its database size; estimating its growth from the source's writes`;
+  const text = `member ${sender.toString(16)} is sending a snapshot but does not report its database size; estimating its growth from the primary's writes`;
   return new SyncerError('SOURCE_SPACE_UNKNOWN', text);
 }
 

@@ -175,7 +175,7 @@ async function describeFile(
   const stored = membership.members;
   const isStored = ({ id, isLearner }: Member): boolean => stored.get(id)?.isLearner === isLearner;
   if (stored.size !== members.length || !members.every(isStored))
-    throw new Error("the snapshot does not list the source's current members");
+    throw new Error("the snapshot does not list the primary's current members");
   const idsOf = (areLearners: boolean): bigint[] =>
     members.filter(({ isLearner }) => isLearner === areLearners).map(({ id }) => id);
   const joint = { votersOutgoing: [], learnersNext: [], autoLeave: false };

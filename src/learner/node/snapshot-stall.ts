@@ -75,7 +75,7 @@ export class SnapshotStallDetector {
 export function snapshotStalled(isReplaced: boolean): SyncerError {
   const remedy = isReplaced
     ? 'replacing the learner, which makes the leader start again'
-    : 'restart etcd-syncer with --join and --source-endpoints, or change the leader of the source';
-  const text = `the source's leader is sending a snapshot on a dead connection; ${remedy}`;
+    : 'restart etcd-syncer with --join and --source-endpoints, or change the leader of the primary';
+  const text = `the primary's leader is sending a snapshot on a dead connection; ${remedy}`;
   return new SyncerError('SNAPSHOT_STALLED', text);
 }

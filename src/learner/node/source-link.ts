@@ -537,6 +537,6 @@ export class SourceLink {
 }
 
 function notDialed({ peerUrls }: LearnerMembership): SyncerError {
-  const text = `no source member can connect to the learner's peer URL ${peerUrls.join(', ')}`;
+  const text = `no member of the primary can connect to the learner's peer URL ${peerUrls.join(', ')}`;
   return new SyncerError('PEER_NOT_DIALED', text);
 }

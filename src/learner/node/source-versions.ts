@@ -123,7 +123,7 @@ export class SourceVersions {
     const { voters, onUnsupported, onWarning } = this.#options;
     const unsupported = versions.find(version => !isSupported(version));
     if (unsupported !== undefined) {
-      const text = `a source member runs unsupported etcd version ${unsupported}`;
+      const text = `a member of the primary runs unsupported etcd version ${unsupported}`;
       onUnsupported(new SyncerError('SOURCE_UNSUPPORTED_VERSION', text));
     }
     if (eras !== undefined) this.#adoptEras(eras);

@@ -96,7 +96,7 @@ export class KeyAudit implements Disposable {
       this.#failure = undefined;
     } catch (error) {
       this.#failure = errorText(error);
-      logger.debug({ reason: this.#failure }, "could not verify the destination's keys");
+      logger.debug({ reason: this.#failure }, "could not verify the standby's keys");
     }
   }
 
@@ -151,7 +151,7 @@ export class KeyAudit implements Disposable {
     const { client, filter, states, isComparable, logger, signal } = this.#options;
     const startedMs = performance.now();
     if (startedMs < this.#scanDueMs) return;
-    logger.info("comparing all keys, because other clients' writes at the destination are unknown");
+    logger.info("comparing all keys, because other clients' writes at the standby are unknown");
     const retry = <T>(_what: string, attempt: () => Promise<T>): Promise<T> => attempt();
     const actual = targetPages({ client, filter, after: START, keysOnly: false, retry });
     let pageMs = startedMs;

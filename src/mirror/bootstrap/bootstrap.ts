@@ -123,7 +123,7 @@ export class Bootstrap {
     const health = {
       status: () => this.status(),
       ready: () => this.#isDone,
-      reason: () => 'the destination is being seeded from a snapshot',
+      reason: () => 'the standby is being seeded from a snapshot',
     };
     const http = new HttpServer(httpOptionsOf(config), logger);
     http.add(...healthRoutes(this.#metrics, health));

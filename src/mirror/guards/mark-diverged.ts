@@ -45,14 +45,14 @@ export async function markDiverged(
     await retry(mark, {
       logger,
       signal: AbortSignal.timeout(RETRY_TIMEOUT_MS),
-      what: 'record the diverged source history at the destination',
+      what: "record the primary's diverged history at the standby",
       maxDelayMs: 1_000,
     });
   } catch (error) {
     const { code, message } = toSyncerError(error);
     logger.warn(
       { code, reason: message },
-      'gave up recording the diverged source history at the destination',
+      "gave up recording the primary's diverged history at the standby",
     );
   }
 }

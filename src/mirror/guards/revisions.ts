@@ -147,6 +147,6 @@ export function firstRevision(source: number, wanted: number | undefined): numbe
   if (wanted === undefined)
     return Math.ceil((source + REVISION_STEP) / REVISION_STEP) * REVISION_STEP;
   if (wanted > source && wanted <= MAX_REVISION) return wanted;
-  const text = `--standby-revision must be above the source's revision (${source}) and at most ${MAX_REVISION}`;
+  const text = `--standby-revision must be above the primary's revision (${source}) and at most ${MAX_REVISION}`;
   throw new SyncerError('CONFIG_INVALID', text);
 }

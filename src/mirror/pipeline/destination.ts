@@ -103,7 +103,7 @@ async function measureLimits(
     const bytes = isDefaultSize ? await maxRequestBytes(client) : undefined;
     return widenedLimits(configured, { txnOps: ops?.value, requestBytes: bytes?.value });
   } catch (error) {
-    logger.warn({ reason: errorText(error) }, "could not measure the destination's request limits");
+    logger.warn({ reason: errorText(error) }, "could not measure the standby's request limits");
     return configured;
   }
 }

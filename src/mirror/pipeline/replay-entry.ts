@@ -34,6 +34,6 @@ function verifyAgainstCheckpoint(entry: SourceEntry, { index, term, known }: Che
   // A checkpoint created from a 3.4 snapshot file has no term.
   const isSameTerm = entry.index !== index || term === 0 || term === entry.term;
   if (isSameTerm && (entry.index !== known?.index || entryId(entry) === known.id)) return;
-  const text = `entry ${entry.index} at the source differs from the one that was replicated to the destination`;
+  const text = `entry ${entry.index} at the primary differs from the one that was replicated to the standby`;
   throw new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }

@@ -219,7 +219,7 @@ export class SnapshotInstall {
     const { writer, former, logger } = this.#options;
     if (!this.#skipped.isComplete) {
       logger.warn(
-        '--on-nonempty=merge: the source deleted too many keys to track, so some stay at the destination. Look for them there and delete them manually',
+        '--on-nonempty=merge: the primary deleted too many keys to track, so some stay at the standby. Look for them there and delete them manually',
       );
     }
     await writer.seed({

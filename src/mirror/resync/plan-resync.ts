@@ -56,13 +56,13 @@ export function planResync(facts: ResyncFacts): ResyncPlan {
     return planForSameCluster(ofThisCluster, facts);
   const before = findFormerCheckpoint(facts);
   if (before === undefined && !isForced) {
-    const text = `the destination has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync`;
+    const text = `the standby has no checkpoint of cluster ${clusterId.toString(16)}, or of any other cluster with these prefixes: \`run\` seeds it without a resync`;
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
   const reason =
     before === undefined
-      ? 'the destination has no checkpoint'
-      : `the source is cluster ${clusterId.toString(16)}, but the standby was replicated from cluster ${before.clusterId.toString(16)}`;
+      ? 'the standby has no checkpoint'
+      : `the primary is cluster ${clusterId.toString(16)}, but the standby was replicated from cluster ${before.clusterId.toString(16)}`;
   return { reason, before, next: resyncCheckpoint(facts, before, ofThisCluster) };
 }
 
@@ -74,14 +74,14 @@ function planForSameCluster(current: Checkpoint, facts: ResyncFacts): ResyncPlan
   if (isPending && current.diverged === undefined) {
     return { reason: 'a resync was already requested', before: current, next: undefined };
   }
-  const rollback = `the source is at revision ${sourceRevision}, but the standby already has source revision ${current.revision}`;
+  const rollback = `the primary is at revision ${sourceRevision}, but the standby already has the primary's revision ${current.revision}`;
   const reason =
     current.diverged ??
     recordedDivergence ??
     (sourceRevision < current.revision ? rollback : undefined) ??
     (isForced ? '--force was given' : undefined);
   if (reason === undefined) {
-    const text = `there is no evidence that the source's history has diverged from the standby, which is at source revision ${current.revision}; if you know that the source was restored, add --force`;
+    const text = `there is no evidence that the primary's history has diverged from the standby, which is at the primary's revision ${current.revision}; if you know that the primary was restored, add --force`;
     throw new SyncerError('RESYNC_NOT_NEEDED', text);
   }
   return { reason, before: current, next: resyncCheckpoint(facts, current, current) };
@@ -98,7 +98,7 @@ function findFormerCheckpoint({ clusterId, found, filter }: ResyncFacts): Checkp
     .filter(({ successor }) => successor === undefined);
   if (former !== undefined && other !== undefined) {
     const ids = [former, other].map(({ clusterId: id }) => id.toString(16)).join(' and ');
-    const text = `the destination has checkpoints of clusters ${ids}, both with these prefixes: delete the one that does not belong to the source's previous cluster ID`;
+    const text = `the standby has checkpoints of clusters ${ids}, both with these prefixes: delete the one that does not belong to the primary's previous cluster ID`;
     throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
   }
   admitAt(former, 'resync');

@@ -136,7 +136,7 @@ export class BatchSender {
       const { index } = entry.position;
       const details = { index, parts: parts.length, operations: batch.ops.size };
       const text =
-        'a source transaction exceeds the limits of the destination and is being written in parts';
+        'a transaction from the primary exceeds the limits of the standby and is being written in parts';
       logger.error({ code: 'DEST_ENTRY_SPLIT', ...details }, text);
       this.#splitEntries += 1;
       this.#isSplitting = true;

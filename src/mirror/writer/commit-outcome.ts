@@ -54,7 +54,7 @@ export function countCommitted(
   const isOlder = versionDelta < 0 && index < unanswered.index;
   const text = 'another writer has changed the checkpoint';
   const rollbackHint =
-    ', or the destination was restored to an older state: restart etcd-syncer to find out which';
+    ', or the standby was restored to an older state: restart etcd-syncer to find out which';
   throw new SyncerError('DEST_FENCED', isOlder ? text + rollbackHint : text, { writer, index });
 }
 

@@ -70,7 +70,7 @@ export class CompactionMirror {
     const isSpared = keepsWatches && lead > 0 && lead <= MAX_EXTRA_REVISIONS;
     this.#client.compact(isSpared ? sourceRevision : pair.destination).catch((error: unknown) => {
       if (isEtcdError(error, 'has been compacted')) return;
-      const text = 'could not compact the destination';
+      const text = 'could not compact the standby';
       const reason = errorText(error);
       this.#logger.warn({ code: 'DEST_NOT_COMPACTED', reason }, text);
       this.#onError?.(new SyncerError('DEST_NOT_COMPACTED', `${text}: ${reason}`));
@@ -87,7 +87,7 @@ export class CompactionMirror {
     if (!this.#hasLoggedFallback && first !== undefined) {
       this.#hasLoggedFallback = true;
       const text =
-        'the source was compacted at a revision from before etcd-syncer started: compacting the destination at its revision at startup';
+        'the primary was compacted at a revision from before etcd-syncer started: compacting the standby at its revision at startup';
       this.#logger.info({ revision: first.destination }, text);
     }
     return first;

@@ -188,7 +188,7 @@ export class GuardedCommits {
     ) => Promise<CheckpointScope & Pick<Checkpoint, 'seeding'>>,
   ): Promise<Checkpoint> {
     const { refuseReversed = async () => undefined } = local;
-    return await this.retry('claim the checkpoint at the destination', async () => {
+    return await this.retry('claim the checkpoint at the standby', async () => {
       const { client, checkpointKey, clusterId, writerName } = this.#destination;
       const found = await readCheckpoint(client, checkpointKey);
       // `local.source` is unset when the data comes from a backup file. Do not convert a checkpoint
@@ -480,7 +480,7 @@ export class GuardedCommits {
       } catch (error) {
         if (isEtcdError(error, 'requested lease not found')) {
           await this.#options.onLeaseMissing(ops);
-          const text = 'the batch uses a lease that no longer exists at the destination';
+          const text = 'the batch uses a lease that no longer exists at the standby';
           throw new SyncerError('DEST_LEASE_LOST', text, {}, { cause: error });
         }
         isUncertain = true;
@@ -566,7 +566,7 @@ function asTooLargeError(
   const sizeText = `the value of ${JSON.stringify(key)} is ${op.value.length} bytes`;
   // If a proxy or load balancer refused it, the client's message already says what to do.
   const text = isEtcdError(error, 'etcdserver: request is too large')
-    ? `${sizeText}, more than ${String(error.details.endpoint)} accepts in one request: raise --max-request-bytes on the destination's members above the source's value`
+    ? `${sizeText}, more than ${String(error.details.endpoint)} accepts in one request: raise --max-request-bytes on the standby's members above the primary's value`
     : `${sizeText}: ${error.message}`;
   return new SyncerError('DEST_TOO_LARGE', text, error.details, { cause: error });
 }

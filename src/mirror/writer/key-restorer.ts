@@ -81,7 +81,7 @@ export class KeyRestorer {
     await retry(() => this.#watchOnce(prefix), {
       logger,
       signal,
-      what: 'watch the destination for deleted keys',
+      what: 'watch the standby for deleted keys',
       isPermanent: () => false,
       maxDelayMs: MAX_DELAY_MS,
     }).catch(() => undefined);

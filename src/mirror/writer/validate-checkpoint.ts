@@ -63,7 +63,7 @@ export function validateCheckpoint(found: Checkpoint | undefined, local: LocalPo
   ) {
     throw new SyncerError(
       'DEST_CHECKPOINT_FOREIGN',
-      `entry ${found.index} has term ${found.term} at the destination, but term ${local.confirmed.term} in the data directory`,
+      `entry ${found.index} has term ${found.term} at the standby, but term ${local.confirmed.term} in the data directory`,
     );
   }
 }
@@ -78,7 +78,7 @@ function refuseOtherKind(
     localKind === undefined
       ? 'but a backup file uses raft indexes'
       : `but this process uses --source=${localKind}`;
-  const text = `the destination was written with --source=${source}, ${other}: the positions are not comparable`;
+  const text = `the standby was written with --source=${source}, ${other}: the positions are not comparable`;
   throw new SyncerError('DEST_CHECKPOINT_FOREIGN', text);
 }
 
@@ -98,18 +98,18 @@ export function validateHistory(
   { history: localHistory = 0, isGone = false }: Pick<LocalPosition, 'history' | 'isGone'>,
 ): void {
   if (successor !== undefined) {
-    const text = `\`resync\` has switched the destination to cluster ${successor.toString(16)}`;
+    const text = `\`resync\` has switched the standby to cluster ${successor.toString(16)}`;
     throw new SyncerError('HISTORY_SUPERSEDED', text);
   }
   if (storedHistory > localHistory) {
     const since = new Date(storedHistory).toISOString();
     throw new SyncerError(
       'HISTORY_SUPERSEDED',
-      `\`resync\` switched the destination to a new history of the source at ${since}`,
+      `\`resync\` switched the standby to a new history of the primary at ${since}`,
     );
   }
   if (storedHistory < localHistory) {
-    const text = `the destination holds data from before ${new Date(localHistory).toISOString()}, when \`resync\` switched to a new history of the source`;
+    const text = `the standby holds data from before ${new Date(localHistory).toISOString()}, when \`resync\` switched to a new history of the primary`;
     throw new SyncerError('DEST_CHECKPOINT_OLDER', text);
   }
   if (diverged !== undefined && !isGone) throw new SyncerError('SOURCE_HISTORY_DIVERGED', diverged);

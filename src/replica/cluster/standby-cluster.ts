@@ -262,7 +262,7 @@ export function requireDistinctIdSuffixes(
 ): void {
   const found = real.find(({ id }) => sharesIdSuffix(id, source));
   if (found === undefined) return;
-  const text = `--forward-writes: the ID of ${found.name} has the same low 16 bits as the ID of a source member; recreate the standby with a different --initial-cluster-token`;
+  const text = `--forward-writes: the ID of ${found.name} has the same low 16 bits as the ID of a member of the primary; recreate the standby with a different --initial-cluster-token`;
   throw membershipError(text);
 }
 

@@ -169,7 +169,7 @@ export class VirtualMemberRoutes {
       const result = await this.#options.forwardLeaseRequest(path, await readBody(request));
       // A 404 tells the client that its lease has expired, so send one only if the source did.
       if (result === undefined)
-        replyError(response, 503, 'the leader of the source cannot be asked');
+        replyError(response, 503, 'the leader of the primary cannot be asked');
       else if (result === 'not found') replyError(response, 404, 'lease not found');
       else response.writeHead(200, { 'Content-Type': 'application/protobuf' }).end(result);
     } catch (error) {

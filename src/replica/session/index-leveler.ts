@@ -125,7 +125,7 @@ export class IndexLeveler {
       await this.#passCommitsWithout(padding, count, withTimeout(signal, BATCH_TIMEOUT_MS));
     } catch (error) {
       // Padding that reaches the standby is harmless: it only leaves the gap as it was.
-      this.#context.logger.debug({ reason: errorText(error) }, 'could not pad the source');
+      this.#context.logger.debug({ reason: errorText(error) }, 'could not pad the primary');
     } finally {
       this.#isAwaitingPadding = false;
       node.committed(this.#committed);

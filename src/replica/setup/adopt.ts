@@ -79,7 +79,7 @@ export async function adoptDestination(
   signal.throwIfAborted();
   const adoption = new Adoption(context, plan.record, peers, new AbortController().signal);
   signal.addEventListener('abort', () => void adoption.runner.abort(signal.reason));
-  refuse(!(await adoption.run()) && 'another etcd-syncer is adopting the destination');
+  refuse(!(await adoption.run()) && 'another etcd-syncer is adopting the new standby');
   return { ...report, adopted: true, saved: adoption.saved };
 }
 
@@ -94,7 +94,7 @@ async function makePlan(
   refuse(
     kind !== 'ordinary' &&
       !view.members.some(isVirtual) &&
-      'the destination has its virtual members already: start `etcd-syncer run`, which seeds it',
+      'the standby has its virtual members already: start `etcd-syncer run`, which seeds it',
   );
   return await planAdoption(context, { view, peers, request: { overwrite, force }, signal });
 }
@@ -123,7 +123,7 @@ function reportOfPlan({
   destination: { contents, origin },
   overruled,
 }: AdoptionPlan): AdoptReport {
-  const fall = `the destination's revision falls from ${contents.revision} to ${source.revision}: restart any client that has used it`;
+  const fall = `the new standby's revision falls from ${contents.revision} to ${source.revision}: restart any client that has used it`;
   const warnings = contents.revision > source.revision ? [fall] : [];
   if (overruled !== undefined) {
     // Until the seeding, the destination has no leader, so the command cannot read its ID there.

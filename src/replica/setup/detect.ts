@@ -91,14 +91,14 @@ async function stageOfReserved(
   const ownUrls = standbyAdvertiseUrls(config);
   if (!isOwn(reservation, ownUrls))
     throw waitingFor(
-      `the etcd-syncer at ${reservation.peerUrls.join()} to seed the destination. If it is lost, run \`etcd-syncer leave --release-standby\``,
+      `the etcd-syncer at ${reservation.peerUrls.join()} to seed the new standby. If it is lost, run \`etcd-syncer leave --release-standby\``,
     );
   if ((await config.dataDir.standbySaved.read()) !== undefined) return { kind: 'standby', view };
   const real = members.filter(member => !(member.isLearner || belongsTo(reservation, member)));
   // Each member may respond once on each path.
   const paths = Math.max(1, Math.floor(config.standbyPeers.length / real.length));
   if (Math.ceil(responses / paths) < Math.min(real.length, config.standbyPeers.length))
-    throw waitingFor('the other members of the destination, which may have been seeded');
+    throw waitingFor('the other members of the new standby, which may have been seeded');
   const cluster = { clusterId, real, virtual: adoptionMembers(reservation.id, real, ownUrls) };
   const [termLimit, startedMs] = [TERMS_PER_LEADERSHIP, Date.now()];
   return { kind: 'reserved', view, record: { kind: 'automatic', cluster, termLimit, startedMs } };

@@ -63,13 +63,13 @@ export async function inspectStandby(
   const ownUrls = standbyAdvertiseUrls(config);
   const isServed = (await findListener(survey, signal)) || (await hasLeader(survey, signal));
   refuse(
-    isServed && 'an etcd-syncer is working on the destination: stop every instance first',
-    isBeingPromoted(cluster) && 'the destination is being promoted or released: finish that first',
+    isServed && 'an etcd-syncer is working on the standby: stop every instance first',
+    isBeingPromoted(cluster) && 'the standby is being promoted or released: finish that first',
     !(ownUrls.some(isWildcard) || virtual.some(member => isOwn(member, ownUrls))) &&
-      `the destination's virtual members are at other URLs (${urlsOf(virtual, 'peerUrls').join(', ')}): run \`etcd-syncer leave --release-standby\` first`,
+      `the standby's virtual members are at other URLs (${urlsOf(virtual, 'peerUrls').join(', ')}): run \`etcd-syncer leave --release-standby\` first`,
   );
   const silent = survey.real.filter(member => !survey.responding.includes(member));
-  if (silent.length > 0) throw waitingFor(`all members of the destination: ${namesOf(silent)}`);
+  if (silent.length > 0) throw waitingFor(`all members of the standby: ${namesOf(silent)}`);
 
   const revisions = await Promise.all(real.map(each => survey.ports.revisionAt(each, signal)));
   using clientPorts = new ClientPorts(context, { members: real, http, peerTls });

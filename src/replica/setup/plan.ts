@@ -141,7 +141,7 @@ async function inspectOrdinary(
   const throwNotReady = async (): Promise<never> => {
     // A healthy member that runs etcd 3.4 also fails the probe, and waiting would not help.
     await requireVersions(access, source, await versionsOf(peers.http, real));
-    throw waitingFor(`all members of the destination: ${failures.filter(Boolean).join('; ')}`);
+    throw waitingFor(`all members of the new standby: ${failures.filter(Boolean).join('; ')}`);
   };
   if (working.length === 0) await throwNotReady();
 
@@ -246,12 +246,12 @@ async function findLearnerBlocker(
     return 'the source is a standby in replica mode itself: use --source=watch in mirror mode';
   const hasOwn = (await ownLearners(context, members)).length > 0;
   if (!(context.config.join || (hasOwn && request === undefined)))
-    return 'etcd-syncer needs a new learner at the source: add --join';
+    return 'etcd-syncer needs a new learner at the primary: add --join';
   const other = members.find(({ isLearner }) => isLearner);
   // Only the source knows its --max-learners, and an empty destination has nothing to lose.
   if (other === undefined || hasOwn || request?.overwrite === undefined || request.force)
     return undefined;
-  return `the source has another learner, ${other.id.toString(16)}, and may not admit a second: if it is another instance's, run this command there, and otherwise remove it with \`etcdctl member remove\` or add --force`;
+  return `the primary has another learner, ${other.id.toString(16)}, and may not admit a second: if it is another instance's, run this command there, and otherwise remove it with \`etcdctl member remove\` or add --force`;
 }
 
 function urlBlockers({ real, virtual }: StandbyCluster): readonly (string | false)[] {
@@ -259,13 +259,13 @@ function urlBlockers({ real, virtual }: StandbyCluster): readonly (string | fals
   const isSecure = (url: string): boolean => url.startsWith('https:');
   return [
     new Set(urls).size < virtual.length &&
-      `the destination has ${real.length} members, so --virtual-member-ports needs ${2 * virtual.length} ports, or --standby-listen-peer-urls ${virtual.length} URLs`,
+      `the new standby has ${real.length} members, so --virtual-member-ports needs ${2 * virtual.length} ports, or --standby-listen-peer-urls ${virtual.length} URLs`,
     urls.some(isWildcard) &&
-      'the destination cannot connect to a wildcard address: set --standby-advertise-peer-urls',
+      'the new standby cannot connect to a wildcard address: set --standby-advertise-peer-urls',
     real.some(member => isOwn(member, urls)) &&
-      "a member of the destination has one of the virtual members' URLs: choose other --virtual-member-ports",
+      "a member of the new standby has one of the virtual members' URLs: choose other --virtual-member-ports",
     real.every(({ peerUrls }) => peerUrls.every(isSecure)) &&
       !urls.every(isSecure) &&
-      "the destination's peer ports use TLS, and the virtual members would not: use https in --listen-peer-urls or --standby-listen-peer-urls",
+      "the new standby's peer ports use TLS, and the virtual members would not: use https in --listen-peer-urls or --standby-listen-peer-urls",
   ];
 }

@@ -65,7 +65,7 @@ export async function releaseStandby(
   const identity = await dataDir.identity.read();
   if (identity !== undefined) await recordLeft(dataDir, identity.memberId);
   if (identity !== undefined && sourceId !== undefined && sourceId !== identity.clusterId) {
-    const text = `cluster ${formatId(sourceId)} has replaced the source at its endpoints. If cluster ${formatId(identity.clusterId)} still exists, remove learner ${formatId(identity.memberId)} from it`;
+    const text = `cluster ${formatId(sourceId)} has replaced the primary at its endpoints. If cluster ${formatId(identity.clusterId)} still exists, remove learner ${formatId(identity.memberId)} from it`;
     logger.warn({ code: 'SOURCE_CLUSTER_MISMATCH' }, text);
   }
   await adoptionFile(dataDir).remove();
@@ -111,7 +111,7 @@ async function identifySource(context: Context, { listed }: Survey): Promise<big
     if (code !== 'SOURCE_UNREACHABLE') throw error;
     if (sourceIn(listed) === 0n) return undefined;
     throw refused(
-      `${message}. If the source is lost, use \`etcd-syncer promote --accept-loss\` instead`,
+      `${message}. If the primary is lost, use \`etcd-syncer promote --accept-loss\` instead`,
     );
   }
 }
@@ -145,9 +145,7 @@ async function requireOwnStandby(
   if (survey.remaining.length > 0 && !isNamed)
     throw refused(`the members at ${namesOf(survey.remaining)} are not known to be virtual`);
   if (![0n, sourceId, storedId].includes(followed))
-    throw refused(
-      `the destination is the standby of another source, cluster ${formatId(followed)}`,
-    );
+    throw refused(`the standby belongs to another primary, cluster ${formatId(followed)}`);
 }
 
 async function requireUnserved(survey: Survey, signal: AbortSignal): Promise<void> {

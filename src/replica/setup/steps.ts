@@ -57,7 +57,7 @@ export class Adoption implements Steps {
     this.#record = record;
     this.#peers = peers;
     this.#halt = halt;
-    this.#cluster = new RunningCluster('the destination', context, { ...record, http, peerTls });
+    this.#cluster = new RunningCluster('the new standby', context, { ...record, http, peerTls });
     this.#folder = config.dataDir.overwrittenFolder(new Date(record.startedMs));
     // The operator has confirmed what a command found then, not what `run` may find much later.
     this.afterCrash = record.kind === 'automatic' ? 'start-again' : 'roll-back';
@@ -85,7 +85,7 @@ export class Adoption implements Steps {
     if ((await this.runner.run(this.#halt)) === 'completed') return true;
     const { failure } = this.runner;
     if (failure === undefined || toSyncerError(failure).code === 'ADOPTION_WAITING') return false;
-    const text = `the adoption was rolled back, and the destination has its data: ${errorText(failure)}`;
+    const text = `the adoption was rolled back, and the cluster has its data: ${errorText(failure)}`;
     throw new SyncerError('ADOPTION_FAILED', text, {}, { cause: failure });
   }
 
@@ -117,7 +117,7 @@ export class Adoption implements Steps {
     for (;;) {
       const until = withTimeout(this.#halt, RECHECK_MS);
       try {
-        this.#cluster.waitingFor = () => 'the members of the destination';
+        this.#cluster.waitingFor = () => 'the members of the new standby';
         if ((await this.#reserve(until)) !== 'lost') await this.#cluster.release(until);
         return;
       } catch (error) {
@@ -178,10 +178,10 @@ export class Adoption implements Steps {
   }
 
   async #requireReservation(signal: AbortSignal): Promise<void> {
-    const what = (): string => 'the destination to add the first virtual member';
+    const what = (): string => 'the new standby to add the first virtual member';
     const reservation = await this.#cluster.within(what, signal, until => this.#reserve(until));
     if (reservation !== 'held')
-      throw waitingFor('another process that has reserved the destination');
+      throw waitingFor('another process that has reserved the new standby');
   }
 
   async #adopt(signal: AbortSignal): Promise<void> {

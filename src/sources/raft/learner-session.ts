@@ -170,7 +170,7 @@ export class LearnerSession implements SourceSession {
     await retry(() => verifyFormerLearner({ http, membership, formerId, signal }), {
       logger,
       signal,
-      what: 'check whether the source knows the former learner',
+      what: 'check whether the primary knows the former learner',
       maxDelayMs: RETRY_MS,
       onRetry: this.#noteError,
     });

@@ -174,7 +174,7 @@ export class RaftSource implements SourceStream {
       member_id: membership.memberId.toString(16),
       cluster_id: membership.clusterId.toString(16),
     };
-    this.#context.logger.info(ids, 'joined the source as a learner');
+    this.#context.logger.info(ids, 'joined the primary as a learner');
     await this.#link.start(signal);
     void this.#checkForV2Keys();
   }

@@ -55,7 +55,7 @@ export async function checkReadyToJoin(context: Context, options: ReadinessOptio
   await retry(() => checkDestination(context, client, options), {
     logger,
     signal,
-    what: 'check the destination before adding a learner',
+    what: 'check the standby before adding a learner',
     onRetry,
   });
 }
@@ -73,7 +73,7 @@ async function hasEnded(
     const isReplaced = record?.primary === standbyId && record.isAtStandby === true;
     return isReplaced && record.epoch > checkpoint.opening.atMs;
   } catch (error) {
-    logger.debug({ reason: errorText(error) }, "could not read the source's primary record");
+    logger.debug({ reason: errorText(error) }, "could not read the primary's primary record");
     return false;
   }
 }

@@ -50,7 +50,7 @@ export interface CopyResult {
  * Throws SOURCE_HISTORY_DIVERGED if the local copy of a key is newer than the source's.
  */
 export async function copyKeys(snapshot: RowSink, options: CopyOptions): Promise<CopyResult> {
-  using task = startTask("reading the source's keys", 'keys');
+  using task = startTask("reading the primary's keys", 'keys');
   const onProgress = (keys: number, total: number): void => {
     task.report(keys, total);
     options.onProgress(keys, total);
@@ -153,6 +153,6 @@ class KeyCopy implements CopyResult {
 
 /** The error for a key whose mod revision went down, which happens only when a backup was restored. */
 function revisionWentBackError(revision: number, local: KeyHead): SyncerError {
-  const text = `the mod revision of a key at the source went back from ${local.modRevision} to ${revision}`;
+  const text = `the mod revision of a key at the primary went back from ${local.modRevision} to ${revision}`;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }

@@ -59,7 +59,7 @@ export class DatabaseCopy {
   async run(signal: AbortSignal): Promise<SnapshotSummary | undefined> {
     const { context, local, log } = this.#resources;
     const { leases, queries, history } = this.#access;
-    const what = "read the source's revision";
+    const what = "read the primary's revision";
     const minRevision = await queries.retry(what, () => history.check(), signal);
     let database: DownloadedDatabase;
     try {
@@ -69,14 +69,14 @@ export class DatabaseCopy {
       const reason = errorText(error);
       context.logger.info(
         { reason },
-        "could not download the source's database, reading its keys instead",
+        "could not download the primary's database, reading its keys instead",
       );
       return undefined;
     }
     const { file, revision, rows, fingerprint } = database;
     try {
       const verify = (): Promise<void> => history.verifyFirstCopy(signal);
-      await queries.retry("verify the source's history", verify, signal);
+      await queries.retry("verify the primary's history", verify, signal);
     } catch (error) {
       await rm(file, { force: true });
       throw error;
@@ -99,7 +99,7 @@ export class DatabaseCopy {
       const [database] = await Promise.all([inspectDatabase(file), handle.sync()]);
       if (database.revision >= minRevision) return database;
       throw new Error(
-        `the database is at revision ${database.revision}, but the source had already reached ${minRevision}`,
+        `the database is at revision ${database.revision}, but the primary had already reached ${minRevision}`,
       );
     } catch (error) {
       await rm(file, { force: true });

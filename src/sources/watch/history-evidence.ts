@@ -60,11 +60,11 @@ export function findContradiction(known: KnownHistory, observed: Observation): s
   const { record, revisions } = known;
   const highest = Math.max(record?.revision ?? 0, ...revisions);
   if (observed.revision < highest) {
-    return `the source is at revision ${observed.revision}, but had already reached ${highest}`;
+    return `the primary is at revision ${observed.revision}, but had already reached ${highest}`;
   }
   // Only one member's terms are compared: a member that has just installed a snapshot may report an old term.
   if (record?.memberId === observed.memberId && observed.term < record.term) {
-    return `the source is in raft term ${observed.term}, but had already reached term ${record.term}`;
+    return `the primary is in raft term ${observed.term}, but had already reached term ${record.term}`;
   }
   const { raft } = observed;
   if (raft === undefined) return undefined;
@@ -73,7 +73,7 @@ export function findContradiction(known: KnownHistory, observed: Observation): s
     record.index > 0 &&
     revisionOutrunsIndex(raft, record, observed.memberId)
   ) {
-    return `the source went from revision ${record.revision} to ${raft.revision} while its raft index went from ${record.index} to ${raft.index}, so it was restored from a backup`;
+    return `the primary went from revision ${record.revision} to ${raft.revision} while its raft index went from ${record.index} to ${raft.index}, so it was restored from a backup`;
   }
   return revisions
     .map(revision => findLogStartConflict(raft.revision - raft.index, revision))
@@ -86,7 +86,7 @@ export function findContradiction(known: KnownHistory, observed: Observation): s
  */
 export function findLogStartConflict(logStart: number, revision: number): string | undefined {
   if (revision === 0 || logStart <= revision) return undefined;
-  return `the source's raft log begins at revision ${logStart} or later, and replication had reached revision ${revision}, so the source was restored from a backup in between`;
+  return `the primary's raft log begins at revision ${logStart} or later, and replication had reached revision ${revision}, so the primary was restored from a backup in between`;
 }
 
 /**

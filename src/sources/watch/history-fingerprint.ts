@@ -48,7 +48,7 @@ export async function findFingerprintMismatch(
   fingerprint: HistoryFingerprint,
 ): Promise<string | undefined> {
   if (await matchesOrIsCompacted(client, fingerprint)) return undefined;
-  return `the source's data at revision ${fingerprint.revision} has changed since it was replicated`;
+  return `the primary's data at revision ${fingerprint.revision} has changed since it was replicated`;
 }
 
 async function matchesOrIsCompacted(

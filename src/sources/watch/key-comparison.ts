@@ -13,7 +13,7 @@ import { unverifiedGapError } from './source-history.ts';
 
 /** Interval at which an idle source is polled for its revision. */
 const POLL_MS = 500;
-const VERIFY_ACTION = "verify the source's history";
+const VERIFY_ACTION = "verify the primary's history";
 
 interface ComparisonOptions {
   /** The last revision before the gap. */
@@ -126,7 +126,7 @@ export class KeyComparison {
   /** Makes a reader use the source's current revision, and returns that revision. */
   async #pinRevision(reader: RangeReader): Promise<number> {
     const { readableKey } = this.#resources;
-    const revision = await this.#retry("read the source's revision", () =>
+    const revision = await this.#retry("read the primary's revision", () =>
       reader.begin(readableKey),
     );
     this.#access.queries.recordContact();

@@ -117,7 +117,7 @@ export class RangeWatch {
     const gap = await retry(() => this.#follow(), {
       logger,
       signal,
-      what: 'watch the source',
+      what: 'watch the primary',
       maxDelayMs: MAX_DELAY_MS,
       onRetry: onError,
     });
@@ -183,7 +183,7 @@ export class RangeWatch {
     signal.addEventListener('abort', abort);
     if (signal.aborted) abort();
     const timer = setTimeout(() => {
-      const text = `the source did not confirm the watch within ${CREATE_TIMEOUT_MS / 1_000} s`;
+      const text = `the primary did not confirm the watch within ${CREATE_TIMEOUT_MS / 1_000} s`;
       if (attempt.stage === 'creating') this.reopen(new SyncerError('SOURCE_UNREACHABLE', text));
     }, CREATE_TIMEOUT_MS);
     try {
@@ -215,7 +215,7 @@ export class RangeWatch {
     } else if (message.isCreated !== (attempt.stage === 'creating')) {
       throw new SyncerError(
         'SOURCE_UNREACHABLE',
-        'the source did not confirm the watch exactly once',
+        'the primary did not confirm the watch exactly once',
       );
     } else if (message.isCreated) {
       this.#wasCancelled = false;
@@ -248,7 +248,7 @@ export class RangeWatch {
     const isFinal = this.#wasCancelled && reason.toLowerCase().includes('permission denied');
     this.#wasCancelled = true;
     this.#options.client.dropToken();
-    const text = `the source cancelled the watch: ${reason || 'no reason given'}`;
+    const text = `the primary cancelled the watch: ${reason || 'no reason given'}`;
     return new SyncerError(isFinal ? 'SOURCE_PERMISSION' : 'SOURCE_UNREACHABLE', text);
   }
 }

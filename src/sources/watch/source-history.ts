@@ -164,6 +164,6 @@ export class SourceHistory {
  * @param risk what continuing would do to the destination
  */
 export function unverifiedGapError(revision: number, risk: string): SyncerError {
-  const text = `the source has compacted revision ${revision} and does not show its raft index (Status or /metrics), so a restore from a backup cannot be ruled out, and ${risk} at the destination. If it was not restored, run \`etcd-syncer resync\``;
+  const text = `the primary has compacted revision ${revision} and does not show its raft index (Status or /metrics), so a restore from a backup cannot be ruled out, and ${risk} at the standby. If it was not restored, run \`etcd-syncer resync\``;
   return new SyncerError('SOURCE_HISTORY_DIVERGED', text);
 }

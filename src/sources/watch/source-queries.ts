@@ -134,7 +134,7 @@ export class SourceQueries {
     const progress = () => (this.#progress > before ? this.#progress : undefined);
     try {
       return await whileAdvancing({ progress, stallMs: timeoutMs, signal }, until =>
-        this.retry("read the source's revision", () => orAborted(query(until), until), until),
+        this.retry("read the primary's revision", () => orAborted(query(until), until), until),
       );
     } catch (error) {
       if (error instanceof Timeout || signal.aborted) return undefined;

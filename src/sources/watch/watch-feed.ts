@@ -218,7 +218,7 @@ export class WatchFeed {
       if (action === 'read') void this.#readRange(lane, reached, target);
       else if (action === 'reopen') {
         const via = answersProgress() ? '' : ' through `etcd grpc-proxy`';
-        const text = `the source is at revision ${target}, but the watch${via} has delivered nothing after revision ${reached}`;
+        const text = `the primary is at revision ${target}, but the watch${via} has delivered nothing after revision ${reached}`;
         watch.reopen(new SyncerError('SOURCE_WATCH_SILENT', text));
       }
     }

@@ -15,9 +15,9 @@ import { isRangeUnchanged } from './unchanged-range.ts';
 import { WatchFeed } from './watch-feed.ts';
 
 const GAP_TEXTS = {
-  compacted: 'the source compacted events before they were received',
-  'too large': "the source's next events do not fit into one watch response",
-  'events lost': 'events from the source are missing',
+  compacted: 'the primary compacted events before they were received',
+  'too large': "the primary's next events do not fit into one watch response",
+  'events lost': 'events from the primary are missing',
 } as const;
 
 /**
@@ -246,7 +246,7 @@ export class WatchFollower {
         this.#requiredRevision = revision + 1;
         this.#fullReadDecided.notify();
         const text =
-          'keys differ from those of the source, which is idle: write any key at the source to trigger the repair';
+          'keys differ from those of the primary, which is idle: write any key at the primary to trigger the repair';
         errors.report(new SyncerError('SOURCE_EVENTS_LOST', text));
       },
     };
@@ -298,7 +298,7 @@ export class WatchFollower {
         errors.report(
           new SyncerError(
             'LOG_FULL',
-            'the local log is full: watches are paused until the destination catches up',
+            'the local log is full: watches are paused until the standby catches up',
           ),
         );
       },
@@ -336,7 +336,7 @@ export class WatchFollower {
       const snapshot = await run();
       if (snapshot === undefined) return;
       const { fingerprint, ...summary } = snapshot;
-      logger.info({ ...summary, reason }, 'read all keys of the source');
+      logger.info({ ...summary, reason }, 'read all keys of the primary');
       this.#fullReadRevision = summary.revision;
       if (reason !== 'first copy') this.#comparisons += 1;
       await watchState.markResynced(summary.revision, fingerprint);

@@ -56,7 +56,7 @@ export async function findDestinationDivergence(
             ? isAccountedFor(path, tree, index)
             : node.modified > index || tree.hasValue(path, value);
         if (!isConsistent)
-          return `the destination's key ${JSON.stringify(key)} does not match the ensemble's tree at ${hex(index)}`;
+          return `the standby's key ${JSON.stringify(key)} does not match the ensemble's tree at ${hex(index)}`;
       }
     }
   } finally {
@@ -81,7 +81,7 @@ async function findMissing(
       const node = tree.find(Buffer.from(key, 'latin1'));
       const isReplicated = filter.map(key) !== undefined && node?.modified === record.modRevision;
       if (!isReplicated || presentSlots.has(node.slot)) continue;
-      return `${JSON.stringify(key)} was written by transaction ${hex(record.modRevision)}, but is missing from the destination at ${hex(index)}`;
+      return `${JSON.stringify(key)} was written by transaction ${hex(record.modRevision)}, but is missing from the standby at ${hex(index)}`;
     }
   }
   return undefined;

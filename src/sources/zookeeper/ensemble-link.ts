@@ -283,7 +283,7 @@ export class EnsembleLink {
     const text = `after transaction ${hex(zxid)} the leader's digest differs from the local copy's`;
     if (action === 'snapshot') throw new BrokenHistoryError(`${text}: requesting a snapshot`);
     const advice =
-      'replication continues without digest verification. Run `etcd-syncer check` to verify the destination';
+      'replication continues without digest verification. Run `etcd-syncer check` to verify the standby';
     this.#warn(
       new SyncerError('ZOOKEEPER_DIGEST_MISMATCH', `${text}, even after a new snapshot: ${advice}`),
     );
@@ -299,7 +299,7 @@ export class EnsembleLink {
     const { onEntry, waitingBytes } = this.#options;
     onEntry(entry);
     if (waitingBytes() <= MAX_WAITING_BYTES) return;
-    throw new SyncerError('ZOOKEEPER_LEFT', 'too many changes are queued for the destination');
+    throw new SyncerError('ZOOKEEPER_LEFT', 'too many changes are queued for the standby');
   }
 
   async #disconnect(): Promise<void> {

@@ -56,7 +56,7 @@ export const isEnsembleAnswering: IsAnswering = async options => {
     isStandalone: false,
   })) {
     if (state === 'ok') return true;
-    options.logger.info({ code, reason: text }, 'the source does not answer');
+    options.logger.info({ code, reason: text }, 'the primary does not answer');
   }
   return false;
 };

@@ -223,7 +223,7 @@ export class EnsembleSnapshotIntake {
     if (destination.index === 0) return undefined;
     const hasCaughtUp = (): boolean => this.#history.zxid >= destination.index;
     if (!(await this.#history.advanced.until(hasCaughtUp, { signal, timeoutMs: LAG_TIMEOUT_MS }))) {
-      return `it is at transaction ${hex(this.#history.zxid)}, but the destination has already reached ${hex(destination.index)}`;
+      return `it is at transaction ${hex(this.#history.zxid)}, but the standby has already reached ${hex(destination.index)}`;
     }
     return await this.#options.findDestinationDivergence(snapshot, tree, destination);
   }

@@ -14,7 +14,7 @@ describe('the first revision of a new standby', () => {
 
   test('can be set to any revision that the source has not yet issued', () => {
     expect(firstRevision(5, 6)).toBe(6);
-    expect(() => firstRevision(5, 5)).toThrow("must be above the source's revision (5)");
+    expect(() => firstRevision(5, 5)).toThrow("must be above the primary's revision (5)");
     expect(() => firstRevision(5, 1e14 + 1)).toThrow('at most 100000000000000');
   });
 });

@@ -61,7 +61,7 @@ test('loses and duplicates nothing when the instances are killed in turn under l
   }
   // Each process read all keys once, and never because of a takeover.
   for (const { output } of pair.syncers) {
-    expect(output.match(/read all keys of the source/g)).toHaveLength(1);
+    expect(output.match(/read all keys of the primary/g)).toHaveLength(1);
   }
 }, 300_000);
 

@@ -132,9 +132,9 @@ export const DESTINATION_ERRORS = {
   },
   DEST_FENCED: {
     what: 'This etcd-syncer stopped writing, because another one has taken over replication to the standby.',
-    why: 'Two processes replicate the same source to this destination. With --ha, that is a normal takeover, and this process stays up as a spare. Or `promote --standby-only` ran while this process was cut off; a restart then reports DEST_PROMOTED. Less often, the standby was restored from a backup; the message says so if that is possible.',
+    why: 'Two processes replicate the same primary to this standby. With --ha, that is a normal takeover, and this process stays up as a spare. Or `promote --standby-only` ran while this process was cut off; a restart then reports DEST_PROMOTED. Less often, the standby was restored from a backup; the message says so if that is possible.',
     action:
-      'If every etcd-syncer for this destination runs with --ha, no action is needed. Otherwise, look for a second process (`pgrep -af etcd-syncer` on each host where it is installed). If there is one, it is replicating now: leave it running, and disable the service that reported this error. If both must run, give both --ha, or, if they replicate different keys, each its own --checkpoint-prefix. If there is none, start this one again: it resumes, or reports DEST_CHECKPOINT_OLDER if the standby was restored from a backup.',
+      'If every etcd-syncer for this standby runs with --ha, no action is needed. Otherwise, look for a second process (`pgrep -af etcd-syncer` on each host where it is installed). If there is one, it is replicating now: leave it running, and disable the service that reported this error. If both must run, give both --ha, or, if they replicate different keys, each its own --checkpoint-prefix. If there is none, start this one again: it resumes, or reports DEST_CHECKPOINT_OLDER if the standby was restored from a backup.',
     effect: 'stops',
     effectText:
       'without --ha, `run` exits with code 3. With --ha, it keeps running as a passive instance',

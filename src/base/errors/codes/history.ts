@@ -13,7 +13,7 @@ export const HISTORY_ERRORS = {
   },
   HISTORY_RANGE: {
     what: 'The history does not cover the requested revision or time.',
-    why: 'The target has expired, has not arrived yet, or lies in a gap. A gap follows a failback, a restored source, or an outage that outlasted the log of the leader.',
+    why: 'The target has expired, has not arrived yet, or lies in a gap. A gap follows a failback, a restored primary, or an outage that outlasted the log of the leader.',
     action:
       "Use one of the targets in the message. If they do not suit, try the data directory of another instance under --ha, or a member's WAL with --from-wal.",
     effect: 'stops',

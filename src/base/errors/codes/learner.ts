@@ -34,7 +34,7 @@ export const LEARNER_ERRORS = {
     what: "etcd-syncer was changed from a learner (non-voting member) to a voting member of the primary, which weakens the primary's quorum.",
     why: '`etcdctl member promote` was run, or `member update`, which has that effect in etcd up to 3.4.45, 3.5.30 and 3.6.11. Some cluster managers promote every learner: k3s and RKE2 do so every 15 s, as do operators such as the one in OpenShift.',
     action:
-      'Do not stop etcd-syncer, and if it is down, start it with its data directory: a single-member source has no leader without it. It removes itself from the primary and then exits; confirm with `etcdctl --endpoints=SOURCE member list`. If its host or directory is lost, follow "The learner was promoted" in docs/maintenance.md. To resume after a mistaken promotion, run the `etcdctl member add` command in the message (--join does not do this), and start etcd-syncer. If a cluster manager promotes learners, disable that, or use --source=watch, which needs no learner (docs/watch.md).',
+      'Do not stop etcd-syncer, and if it is down, start it with its data directory: a single-member primary has no leader without it. It removes itself from the primary and then exits; confirm with `etcdctl --endpoints=SOURCE member list`. If its host or directory is lost, follow "The learner was promoted" in docs/maintenance.md. To resume after a mistaken promotion, run the `etcdctl member add` command in the message (--join does not do this), and start etcd-syncer. If a cluster manager promotes learners, disable that, or use --source=watch, which needs no learner (docs/watch.md).',
     effect: 'stops',
     effectText:
       '`run` keeps running until it has removed itself from the primary, then exits with code 3',

@@ -27,8 +27,8 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   ADOPTION_FAILED: {
-    what: 'An adoption or `promote --undo` was rolled back. The destination has its former members and all its data.',
-    why: 'A client wrote to the destination, a member failed, or the disk of --data-dir is too small.',
+    what: 'An adoption or `promote --undo` was rolled back. The cluster has its former members and all its data.',
+    why: 'A client wrote to the cluster, a member failed, or the disk of --data-dir is too small.',
     action:
       'If a client wrote to it, check that --dest-endpoints names the right cluster, and keep clients away until it is a standby. Otherwise, fix the cause in the message, and repeat the command or start etcd-syncer again.',
     effect: 'stops',
@@ -91,7 +91,7 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_OTHER_SOURCE: {
-    what: 'The standby cluster holds data from a different source, so etcd-syncer does not overwrite it.',
+    what: 'The standby cluster holds data from a different primary, so etcd-syncer does not overwrite it.',
     why: 'An option points to the wrong cluster, another etcd-syncer filled the standby, or the primary was recreated.',
     action: `Check that --source-endpoints and --dest-endpoints (or --standby-peers) name the right clusters, and correct them if not. If the primary was recreated, the standby may hold the last copy of the old data. Only if that data is not needed, ${EMPTY_STANDBY}. Then start etcd-syncer again.`,
     effect: 'stops',
@@ -293,7 +293,7 @@ export const REPLICA_ERRORS = {
     what: 'The members of the standby cluster follow another leader, so this etcd-syncer is not replicating.',
     why: 'A second etcd-syncer is leading the standby, or was until a moment ago. The message may instead say that another process has started a promotion, and how to finish it.',
     action:
-      'Look for a second etcd-syncer with the same standby (`pgrep -af etcd-syncer` on each host where it is installed), and run `etcd-syncer status` there. If that one is `replicating` from the right source, disable this one. Otherwise, stop that one. Once the other process is gone, this one takes over by itself.',
+      'Look for a second etcd-syncer with the same standby (`pgrep -af etcd-syncer` on each host where it is installed), and run `etcd-syncer status` there. If that one is `replicating` from the right primary, disable this one. Otherwise, stop that one. Once the other process is gone, this one takes over by itself.',
     effect: 'reported',
     effectText:
       'etcd-syncer keeps running, but changes nothing at the standby while the other process leads it',

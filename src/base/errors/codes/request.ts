@@ -50,9 +50,9 @@ export const REQUEST_ERRORS = {
     appliesTo: APPLIES.always,
   },
   RESYNC_NOT_NEEDED: {
-    what: '`resync` changed nothing, because it found no reason to overwrite the destination.',
-    why: "There is no sign that the source was restored or recreated, or the destination has no checkpoint (etcd-syncer's progress record). The message says which.",
-    action: `If nothing has been replicated yet, start \`etcd-syncer run\`, which fills the destination without a resync. If you know that either cluster was restored or emptied, and the source's data should overwrite the destination's, ${BACK_UP_DESTINATION} and repeat \`resync\` with --force. If neither applies, no action is needed.`,
+    what: '`resync` changed nothing, because it found no reason to overwrite the standby.',
+    why: "There is no sign that the primary was restored or recreated, or the standby has no checkpoint (etcd-syncer's progress record). The message says which.",
+    action: `If nothing has been replicated yet, start \`etcd-syncer run\`, which fills the standby without a resync. If you know that either cluster was restored or emptied, and the primary's data should overwrite the standby's, ${BACK_UP_DESTINATION} and repeat \`resync\` with --force. If neither applies, no action is needed.`,
     effect: 'stops',
     appliesTo: APPLIES.mirror,
   },
@@ -187,15 +187,15 @@ export const REQUEST_ERRORS = {
     what: "`bootstrap` cannot create a new standby from this snapshot, because etcd-syncer's data directory is newer.",
     why: 'The directory has been used since the snapshot was taken. `run` would resume from a later entry, and the new standby would miss the entries in between.',
     action:
-      'Save a new snapshot of the source with `etcdctl snapshot save`, and repeat `bootstrap` with it. If you must use the old snapshot, give `bootstrap` and then `run` an empty --data-dir.',
+      'Save a new snapshot of the primary with `etcdctl snapshot save`, and repeat `bootstrap` with it. If you must use the old snapshot, give `bootstrap` and then `run` an empty --data-dir.',
     effect: 'stops',
     appliesTo: APPLIES.etcdMirror,
   },
   SNAPSHOT_FOREIGN: {
-    what: 'A snapshot does not belong to the source, or is not at the expected raft index.',
-    why: "The file comes from another cluster, or the source's leader did not confirm the index of a snapshot that it sent.",
+    what: 'A snapshot does not belong to the primary, or is not at the expected raft index.',
+    why: "The file comes from another cluster, or the primary's leader did not confirm the index of a snapshot that it sent.",
     action:
-      'If you supplied the file, save a snapshot of this source with `etcdctl snapshot save`, and repeat the command with it. If a running etcd-syncer logged this, no action is needed: it rejects the snapshot, and the leader sends another.',
+      'If you supplied the file, save a snapshot of this primary with `etcdctl snapshot save`, and repeat the command with it. If a running etcd-syncer logged this, no action is needed: it rejects the snapshot, and the leader sends another.',
     effect: 'stops',
     effectText:
       'a command that was given the file exits with code 3. If the leader sent the snapshot, `run` continues and waits for another',

@@ -74,7 +74,7 @@ export const SOURCE_ERRORS = {
     action: `Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated or restored, ${COMPARE_DATA}, and decide which data to keep. For the standby's, run \`etcd-syncer promote --accept-loss\` and move clients there. For the primary's, ${BACK_UP_DESTINATION}, then run \`etcd-syncer resync\` with the same options as \`run\`, which overwrites the standby. While you decide, let the service keep restarting: each start renews the standby's leases, which expire after --lease-ttl-floor (10 minutes by default).`,
     actionIn: {
       replica:
-        'Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated, keep the old standby until you know that its data is not needed. To replicate the new source, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/maintenance.md).',
+        'Check that --source-endpoints and --source-peers name the right cluster. If not, correct them and restart etcd-syncer. If the primary was recreated, keep the old standby until you know that its data is not needed. To replicate the new primary, set up a new standby and start etcd-syncer with an empty --data-dir ("Empty the data directory" in docs/maintenance.md).',
     },
     effect: 'stops',
     appliesTo: APPLIES.always,
@@ -223,7 +223,7 @@ export const SOURCE_ERRORS = {
     what: "From etcd-syncer's host, a peer URL of the primary reaches a different server.",
     why: "A primary member advertises an address such as etcd's default, http://localhost:2380, which on etcd-syncer's host means another server. etcd-syncer does not join the primary until this is fixed.",
     action:
-      'Restart that source member with --listen-peer-urls on an address that other hosts can reach, then run the `etcdctl member update` command in the message. If you cannot change the primary, restart etcd-syncer with --source-peers set to a URL that does reach the member, such as a tunnel.',
+      'Restart that member of the primary with --listen-peer-urls on an address that other hosts can reach, then run the `etcdctl member update` command in the message. If you cannot change the primary, restart etcd-syncer with --source-peers set to a URL that does reach the member, such as a tunnel.',
     effect: 'retried',
     appliesTo: APPLIES.learner,
   },

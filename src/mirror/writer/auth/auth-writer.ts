@@ -473,7 +473,7 @@ export class AuthWriter {
   #skipIfKept(name: ByteString): boolean {
     const user = nameText(name);
     if (!this.#kept.has(userSubject(user))) return false;
-    this.#logger.info({ user }, "the destination keeps its own user, so the source's is skipped");
+    this.#logger.info({ user }, "the standby keeps its own user, so the primary's is skipped");
     return true;
   }
 }

@@ -307,7 +307,7 @@ export class LeaseKeeper {
       if (ttl < wanted) {
         this.#logger.warn(
           { lease: id.toString(16), ttl, wanted },
-          'a lease that already existed at the destination has a shorter TTL than --lease-ttl-floor requires',
+          'a lease that already existed at the standby has a shorter TTL than --lease-ttl-floor requires',
         );
       }
       this.adopt(id, sourceTtl);
@@ -496,7 +496,7 @@ export class LeaseKeeper {
     if (now - this.#reportedAtMs < REPORT_INTERVAL_MS) return;
     this.#reportedAtMs = now;
     const { endpoint, endpoints } = this.#client;
-    const text = `${endpoint} does not renew leases: they expire at the destination after their TTL, and their keys are deleted`;
+    const text = `${endpoint} does not renew leases: they expire at the standby after their TTL, and their keys are deleted`;
     this.#logger.error({ code: 'DEST_LEASES_END', lease: id.toString(16), remaining }, text);
     this.#onError(new SyncerError('DEST_LEASES_END', text));
     if (endpoints.length > 1) this.#client.failOver(endpoint);

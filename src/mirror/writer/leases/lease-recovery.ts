@@ -179,7 +179,7 @@ export class LeaseRecovery {
     const named = [...grants.keys()].slice(0, MAX_LOGGED_LEASES).map(id => id.toString(16));
     logger.warn(
       { code: 'DEST_LEASE_LOST', leases: grants.size, keys, named },
-      'restored leases that the destination had lost',
+      'restored leases that the standby had lost',
     );
   }
 

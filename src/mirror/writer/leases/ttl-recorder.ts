@@ -51,7 +51,7 @@ export class TtlRecorder {
     const commits = this.#commits;
     this.#isDue = false;
     this.#timer = undefined;
-    this.#pages ??= await commits.retry("read the source's stored TTLs", () =>
+    this.#pages ??= await commits.retry("read the primary's stored TTLs", () =>
       readPages(client, checkpointKey),
     );
     const ttls = new Map(Array.from(state.leases(), ([id, { ttl }]) => [id, ttl]));

@@ -55,7 +55,7 @@ export class ChangedKeys {
     const { state, filter, after, logger } = this.#options;
     const keys = await this.#listFromHistory();
     if (keys === undefined) {
-      logger.info("finding the changed keys by their revisions, without the destination's history");
+      logger.info("finding the changed keys by their revisions, without the standby's history");
       return { existing: this.#scan(), wanted: statePages(state, filter, after) };
     }
     const liveLease = liveLeases(state);
@@ -104,7 +104,7 @@ export class ChangedKeys {
       return isComplete && !(await this.#areTooMany(keys.size)) ? [...keys].sort() : undefined;
     } catch (error) {
       signal.throwIfAborted();
-      logger.info({ reason: errorText(error) }, "stopped reading the destination's history");
+      logger.info({ reason: errorText(error) }, "stopped reading the standby's history");
       return undefined;
     }
   }

@@ -57,7 +57,7 @@ export class LogPadding {
       await this.#addEntries(count);
     } catch (error) {
       this.#owedEntries = -SKIPPED_ENTRIES;
-      const text = "could not pad the destination's raft log, so its members may use more memory";
+      const text = "could not pad the standby's raft log, so its members may use more memory";
       this.#logger.warn({ reason: errorText(error) }, text);
     }
   }

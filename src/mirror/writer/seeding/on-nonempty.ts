@@ -51,7 +51,7 @@ export async function planClaim(
   const seeding =
     (lacksAuth || mayLackSharedKeys) && !isSourceGone ? fullComparisonMark(found) : needed;
   if (found?.keepsForeign === true && mode === 'prune') {
-    logger.warn('--on-nonempty=prune: keys that exist only at the destination will be deleted');
+    logger.warn('--on-nonempty=prune: keys that exist only at the standby will be deleted');
   }
   // A comparison covers only the new prefixes, so it cannot find keys under the old ones.
   if (hasOtherFilter(found, filter)) {
@@ -170,7 +170,7 @@ function seedingWithCheckpoint(
   if (mode !== 'refuse') return fullComparisonMark(found);
   throw new SyncerError(
     'DEST_NOT_EMPTY',
-    'the destination was written with a different --prefix, --exclude-prefix or --dest-prefix: use the previous values, or set --on-nonempty to merge or prune to compare it with the source',
+    'the standby was written with a different --prefix, --exclude-prefix or --dest-prefix: use the previous values, or set --on-nonempty to merge or prune to compare it with the primary',
   );
 }
 
@@ -185,6 +185,6 @@ function refuseMisjoined(found: Checkpoint, filter: KeyFilter): void {
   const key = checkpointKey(filter.checkpointPrefix, found.clusterId);
   throw new SyncerError(
     'DEST_PATHS_MISJOINED',
-    `an earlier release joined --prefix and --dest-prefix with a missing or doubled slash, so the keys it wrote have wrong names. Delete those keys and the checkpoint ${key} at the destination, then start with an empty data directory`,
+    `an earlier release joined --prefix and --dest-prefix with a missing or doubled slash, so the keys it wrote have wrong names. Delete those keys and the checkpoint ${key} at the standby, then start with an empty data directory`,
   );
 }

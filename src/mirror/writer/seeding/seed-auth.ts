@@ -82,7 +82,7 @@ export async function seedAuth(
   await commits.retry('compare users and roles', () => auth.check(wanted));
   const { users } = foreignAuth(existing, source, deletable);
   if (users.length > 0 && !auth.scope?.sharesUsers) {
-    const text = 'the destination has users that the source does not have: keeping them';
+    const text = 'the standby has users that the primary does not have: keeping them';
     logger.warn({ users: users.map(nameText) }, text);
   }
 }

@@ -303,11 +303,11 @@ export class Seeding {
     if (begun !== undefined) {
       logger.warn(
         { begun, index },
-        'seeding from another snapshot was interrupted: keys that it wrote and the source has since deleted look like foreign keys, and are kept. To remove them, stop, finish seeding from that snapshot, and then use this one',
+        'seeding from another snapshot was interrupted: keys that it wrote and the primary has since deleted look like foreign keys, and are kept. To remove them, stop, finish seeding from that snapshot, and then use this one',
       );
     } else if (this.#hasWritten && this.#replicatedState === undefined && !this.#isAtCheckpoint) {
       logger.warn(
-        '--on-nonempty=merge: keys that the source deleted recently may look like foreign keys, and stay at the destination. Look for them there and delete them manually',
+        '--on-nonempty=merge: keys that the primary deleted recently may look like foreign keys, and stay at the standby. Look for them there and delete them manually',
       );
     }
   }

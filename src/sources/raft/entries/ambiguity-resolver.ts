@@ -96,7 +96,7 @@ export class AmbiguityResolver {
     const reference = reason === '' ? {} : { reference: reason };
     this.#options.logger.warn(
       { code: 'ENTRY_AMBIGUOUS', ...logFields, readings, taken, ...reference },
-      'source members may have applied an entry differently',
+      'members of the primary may have applied an entry differently',
     );
   }
 

@@ -54,7 +54,7 @@ export async function replaceAbandonedLearner(
     await pause(POLL_MS, signal);
     const { learnerId, pages } = await look();
     if (isInUse(learnerId, first.pages, pages)) {
-      const text = `learner ${formatId(learnerId)} is still connected to the source`;
+      const text = `learner ${formatId(learnerId)} is still connected to the primary`;
       throw new SyncerError('SEAT_SLOT_TAKEN', text);
     }
   }
@@ -131,10 +131,10 @@ async function observe(
   if (learner === undefined)
     throw new SyncerError(
       'SEAT_MISSING',
-      `the source no longer has ${name}, so another instance may have taken over`,
+      `the primary no longer has ${name}, so another instance may have taken over`,
     );
   const pages = await sizes.pages(members);
   if (pages.length > 0) return { members, learnerId: learner.id, pages };
-  const text = `no source member serves /metrics, which shows whether ${name} is in use`;
+  const text = `no member of the primary serves /metrics, which shows whether ${name} is in use`;
   throw new SyncerError('SEAT_SLOT_TAKEN', text);
 }
