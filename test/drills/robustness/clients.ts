@@ -25,6 +25,7 @@ export interface Verdict {
 export interface Validation {
   readonly answered: Counts;
   readonly unacknowledged: number;
+  readonly primaryRecords: number;
   readonly watches: number;
   readonly events: number;
   readonly violations: readonly string[];

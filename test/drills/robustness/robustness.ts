@@ -29,7 +29,7 @@ export const robustness: Drill = {
       }
       console.error('  validate');
       const dataDirs = [...scenario.formerLeaderDirs, (await leaderOf(pair, pair.members)).dataDir];
-      await validate(scenario, { dataDirs, hasStaleRead: true });
+      await validate(scenario, { dataDirs, hasStaleRead: true, roleChanges: 1 });
       await untilStandbyAgrees(scenario);
     } catch (error) {
       console.error(`the end of etcd-syncer's log:\n${pair.syncer.output.slice(-4_000)}`);

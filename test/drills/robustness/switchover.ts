@@ -36,7 +36,7 @@ export const switchover: Drill = {
       // The first source has never received a snapshot, so its log has the whole history.
       const firstMembers = [...pair.source.members.slice(0, 1), ...pair.members.slice(0, 1)];
       const dataDirs = firstMembers.map(({ dataDir }) => dataDir);
-      await validate(scenario, { dataDirs, hasStaleRead: false });
+      await validate(scenario, { dataDirs, hasStaleRead: false, roleChanges: options.switchovers });
       await untilAllEqual(pair);
       findings.check('hashes of all six members', true, 'equal');
     } catch (error) {

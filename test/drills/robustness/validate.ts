@@ -15,14 +15,18 @@ const REQUEST_KINDS = [
   'compact',
 ];
 
-/**
- * Stops the clients and validates their history.
- *
- * @param dataDirs the WALs that give the order of writes: see clients/persisted.go
- */
+interface Run {
+  /** The WALs that give the order of writes: see clients/persisted.go. */
+  readonly dataDirs: readonly string[];
+  readonly hasStaleRead: boolean;
+  /** The number of promotions and switchovers. */
+  readonly roleChanges: number;
+}
+
+/** Stops the clients and validates their history. */
 export async function validate(
   { pair, clients, findings }: Scenario,
-  { dataDirs, hasStaleRead }: { dataDirs: readonly string[]; hasStaleRead: boolean },
+  { dataDirs, hasStaleRead, roleChanges }: Run,
 ): Promise<void> {
   findings.figure('revisions', await clients.send('stop', { endpoints: standbyEndpoints(pair) }));
   const { successes, failures } = await clients.send('progress', {});
@@ -31,6 +35,9 @@ export async function validate(
   findings.figure('errors seen by clients', listed(failures));
 
   const validation = await clients.send('validate', { dataDirs });
+  const { primaryRecords } = validation;
+  // An election during a promotion can repeat the write.
+  findings.check('writes of the primary record', primaryRecords >= roleChanges, primaryRecords);
   reportHistory(validation, findings);
   reportControls(validation, findings, hasStaleRead);
 }

@@ -28,6 +28,7 @@ type validation struct {
 	Answered map[string]int `json:"answered"`
 	// Unacknowledged counts failed writes that may have reached a log.
 	Unacknowledged int      `json:"unacknowledged"`
+	PrimaryRecords int      `json:"primaryRecords"`
 	Watches        int      `json:"watches"`
 	Events         int      `json:"events"`
 	Violations     []string `json:"violations"`
@@ -47,6 +48,7 @@ func validateHistory(h *history, stale *staleReader, dataDirs []string) (*valida
 		return nil, err
 	}
 	operations := withoutLostWrites(h.operations, persisted)
+	records := primaryRecordWrites(h, persisted)
 	tamperedWatches, watchErr := withMissingEvent(h.watches)
 	tamperedReads, readErr := withWrongOldRead(operations)
 	if err := errors.Join(watchErr, readErr); err != nil {
@@ -58,7 +60,7 @@ func validateHistory(h *history, stale *staleReader, dataDirs []string) (*valida
 	}
 	run := func(logger *zap.Logger, operations []porcupine.Operation, watches []model.WatchOperation) verdict {
 		start := time.Now()
-		reports := []report.ClientReport{{KeyValue: operations, Watch: watches}}
+		reports := []report.ClientReport{{KeyValue: operations, Watch: watches}, {KeyValue: records}}
 		r := validate.ValidateAndReturnVisualize(logger, validate.Config{}, reports, persisted, linearizationTimeout)
 		return verdict{r.Assumptions.String(), r.Linearization.String(), r.Watch.String(), r.Serializable.String(), time.Since(start).Seconds()}
 	}
@@ -67,13 +69,14 @@ func validateHistory(h *history, stale *staleReader, dataDirs []string) (*valida
 		staleRead = run(zap.NewNop(), slices.Concat(operations, stale.history.operations), h.watches)
 	}
 	v := &validation{
-		Answered:     map[string]int{},
-		Watches:      len(h.watches),
-		Events:       report.ClientReport{Watch: h.watches}.WatchEventCount(),
-		Violations:   h.violations,
-		StaleRead:    staleRead,
-		MissingEvent: run(zap.NewNop(), operations, tamperedWatches),
-		WrongOldRead: run(zap.NewNop(), tamperedReads, h.watches),
+		Answered:       map[string]int{},
+		PrimaryRecords: len(records),
+		Watches:        len(h.watches),
+		Events:         report.ClientReport{Watch: h.watches}.WatchEventCount(),
+		Violations:     h.violations,
+		StaleRead:      staleRead,
+		MissingEvent:   run(zap.NewNop(), operations, tamperedWatches),
+		WrongOldRead:   run(zap.NewNop(), tamperedReads, h.watches),
 		// Last, so that the end of the log explains a failure of the real history.
 		History: run(logger, operations, h.watches),
 	}
