@@ -16,7 +16,7 @@ export const STANDBYS: readonly Standby[] = [
   { name: 'made of a snapshot', prepare: restoreFromSnapshot },
 ];
 
-/** Follows the procedure for a new standby in procedures.md. */
+/** Follows "Seed a new standby" in docs/maintenance.md. */
 async function restoreFromSnapshot(pair: Pair, programs: EtcdBinaries): Promise<void> {
   const { source, destination, syncer } = pair;
   const { members } = destination;

@@ -100,7 +100,7 @@ async function lockOutAndRepair(world: World): Promise<void> {
   }
   await world.eventually('status to ask for the login', async () => {
     const status = (await world.observe())[0]?.status;
-    const remedy = conditions.auth ? /passw/ : /disable/;
+    const remedy = conditions.auth ? /passw/ : /(disable|reverse the test's change to) auth/;
     ok(status?.verdict?.state === 'bad', describe(status));
     ok(remedy.test(JSON.stringify(status.verdict)), describe(status));
   });
