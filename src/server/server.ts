@@ -266,8 +266,9 @@ export class Server<M extends Mode = Mode> {
       caught_up_at: timeOf(this.#caughtUp.of(status, nowMs)),
     };
     const revision_skip = this.#clients.skipIn(assessed, nowMs);
+    const reportedAt = this.#activeAnswer.lastReplicatedAt(assessed);
     const summarized = withResolvedErrors({
-      overview: overviewOf({ ...assessed, revision_skip }, nowMs),
+      overview: overviewOf({ ...assessed, revision_skip }, nowMs, reportedAt),
       ...assessed,
       revision_skip,
       restarts: this.#clients.restartsIn(assessed),

@@ -4,6 +4,7 @@
 import { Etcd3 } from 'etcd3';
 import { expect, test } from 'vitest';
 import type { PromotionStatus } from '../../src/server/promotion/types.ts';
+import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { FaultLink } from '../kit/fault-link.ts';
@@ -13,16 +14,21 @@ import { reportOf } from '../kit/promote-pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import type { Syncer } from '../kit/syncer.ts';
 import { until } from '../kit/until.ts';
+import { startPair as startInstances } from './rehearsal-kit.ts';
 
 /* A firewall blocks only the primary's peer ports, so its clients keep writing. */
 
 const programs = await binariesFor('3.5');
 
-async function startPair(mode: string, link: FaultLink) {
-  const advertisePeer = async (url: string): Promise<string> => {
+function through(link: FaultLink): (url: string) => Promise<string> {
+  return async url => {
     link.target = url;
     return link.url;
   };
+}
+
+async function startPair(mode: string, link: FaultLink) {
+  const advertisePeer = through(link);
   if (mode === 'mirror') {
     const releases = { source: programs, destination: programs };
     return await Pair.start({ ...releases, advertiseSourcePeer: advertisePeer });
@@ -91,6 +97,10 @@ test.each([
     expect(await verdict()).not.toContain('first revision');
     await write(source, result.destination_revision - 1_400);
     await expect.poll(verdict, { timeout: 30_000 }).toContain("the new primary's first revision");
+    if (mode === 'mirror' || isRehearsing) return;
+    await using failback = new Program(['failback', '--dry-run', `--data-dir=${syncer.dataDir}`]);
+    await failback.exited();
+    expect(failback.stderr).toContain('REFUSED: the old primary must be reachable at its peer');
   },
 );
 
@@ -118,5 +128,47 @@ test.each(['replica', 'mirror'])(
     expect(preflight.stdout).not.toContain('DEST_NOT_EMPTY');
     const result = await promote(syncer, '--accept-loss');
     expect(result.destination_revision).toBeGreaterThan(1_502);
+  },
+);
+
+test.each([
+  { mode: 'replica', count: 1 },
+  { mode: 'mirror', count: 1 },
+  { mode: 'replica', count: 2 },
+  { mode: 'mirror', count: 2 },
+])(
+  'the revision still counts after the primary has died ($mode, instances: $count)',
+  async ({ mode, count }) => {
+    await using link = await FaultLink.start();
+    const flags = [`--mode=${mode}`, ...(count > 1 ? ['--ha'] : [])];
+    await using pair = await startInstances(flags, count, { advertisePeer: through(link) }, {});
+    const { source, syncer, instances } = pair;
+    await source.etcdctl(['put', 'a', '1']);
+    syncer.start();
+    await syncer.caughtUp();
+    const survivor = instances.at(-1)!;
+    if (survivor !== syncer) {
+      survivor.start();
+      await survivor.until(({ ha }) => ha?.standby?.warm === true);
+    }
+    link.set({ holds: 'both' });
+    link.reset();
+    await write(source, 1_500);
+    const { seenRevision } = new DataDir(survivor.dataDir);
+    await until(async () => (await seenRevision.read())?.revision === 1_502, 'the revision');
+    await source.members[0]!.stop('SIGKILL');
+    if (survivor !== syncer) {
+      await syncer.kill('SIGKILL');
+      await survivor.until(({ overview }) => overview?.standby_data.as_of !== undefined);
+    } else {
+      const plan = warningsOf(await promote(survivor, '--accept-loss', '--dry-run'));
+      expect(plan).toContain('was 1,500 revisions ahead');
+      if (mode === 'mirror') expect(plan).toMatch(/ 2,\d{3} revisions will be written/);
+    }
+
+    const result = await promote(survivor, '--accept-loss');
+    expect(result.destination_revision).toBeGreaterThan(1_502);
+    expect(result).toMatchObject({ complete: false, revision: 2, highest_revision: 1_502 });
+    expect(warningsOf(result)).toContain('the old primary accepted 1500 more writes');
   },
 );

@@ -59,7 +59,7 @@ export async function openStream(url: string, options: CallOptions): Promise<Inc
     throw (await options.tls?.explain(url, error)) ?? unreachable(url, options.path, error);
   }
   if (response.statusCode !== undefined && response.statusCode < 300) return response;
-  throw await readError(url, options.path, response);
+  throw await readError(url, options, response);
 }
 
 /** True if the server may only be busy. An instance that forwards a request passes this on. */
@@ -97,7 +97,7 @@ function send(url: string, options: CallOptions): Promise<IncomingMessage> {
 
 async function readError(
   url: string,
-  path: string,
+  { path, socketPath }: CallOptions,
   response: IncomingMessage,
 ): Promise<SyncerError> {
   const status = `${response.statusCode} ${response.statusMessage}`;
@@ -106,12 +106,10 @@ async function readError(
       string,
       unknown
     >;
+    // The local service's error is the command's own, so it needs no address.
+    const origin = socketPath === undefined ? `${url}${path}: ` : '';
     if (isErrorCode(code))
-      return new SyncerError(
-        code,
-        `${url}${path}: ${String(message)}`,
-        detailsOf(timed_out === true),
-      );
+      return new SyncerError(code, `${origin}${String(message)}`, detailsOf(timed_out === true));
   } catch {
     // The body is not an etcd-syncer error, so report the HTTP status.
   }

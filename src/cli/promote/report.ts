@@ -7,6 +7,7 @@ import { describeGrace, leaseRows } from '../../clusters/inherited-leases/report
 import { CLOSED, IF_KUBERNETES } from '../../clusters/primary/record.ts';
 import { isPromotionComplete, outcomeOf } from '../../server/promotion/outcome.ts';
 import {
+  MISSED_WRITES,
   type PromotionIssue,
   type PromotionStatus,
   UNSENT_WRITES,
@@ -312,21 +313,25 @@ function mayHaveLostWrites(status: PromotionStatus): boolean {
   return isPromotionComplete(status) && !status.complete;
 }
 
-function isAboutUnsentWrites({ text }: PromotionIssue): boolean {
-  return text.startsWith(UNSENT_WRITES);
+/** Returns the warning that says most about the loss: its size, or else when it may have begun. */
+function lossWarning({ warnings }: PromotionStatus): string | undefined {
+  const texts = warnings.map(({ text }) => text);
+  return (
+    texts.find(text => text.includes(MISSED_WRITES)) ??
+    texts.find(text => text.startsWith(UNSENT_WRITES))
+  );
 }
 
-/** Prefers the warning's words, since it also says when replication was last caught up. */
 function lossLines(status: PromotionStatus): readonly string[] {
   if (!mayHaveLostWrites(status)) return [];
-  const { text = 'the last writes that the old primary acknowledged may be missing' } =
-    status.warnings.find(isAboutUnsentWrites) ?? {};
-  return [`Possible loss: ${text}.`];
+  const text =
+    lossWarning(status) ?? 'the last writes that the old primary acknowledged may be missing';
+  return [`${text.includes(MISSED_WRITES) ? 'Known' : 'Possible'} loss: ${text}.`];
 }
 
 function warningLines(status: PromotionStatus): readonly string[] {
   return warningsOf(status)
-    .filter(issue => !(mayHaveLostWrites(status) && isAboutUnsentWrites(issue)))
+    .filter(issue => !(mayHaveLostWrites(status) && issue.text === lossWarning(status)))
     .map(issue => `  warning: ${issueText(issue)}`);
 }
 

@@ -13,7 +13,13 @@ import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { PromotionRevisions, sourceKeysOf } from './promotion-revisions.ts';
 import { raiseIndex } from './raise-index.ts';
 import type { PromotionReadiness } from './readiness.ts';
-import { chooseWork, extendTarget, revisionTarget, shouldRaiseRevision } from './revisions.ts';
+import {
+  chooseWork,
+  extendTarget,
+  reportedLead,
+  revisionTarget,
+  shouldRaiseRevision,
+} from './revisions.ts';
 import type { StepTracker } from './step-tracker.ts';
 
 /** The duration of fewer writes shows the latency of the destination, not its speed. */
@@ -52,6 +58,7 @@ export class Preparation {
     const mayRaise = request.bumpLimit > 0 && hasRevisions(this.#context.config.source);
     // `bumpMargin` is the value of --bump-revision, and undefined without that flag.
     if (request.bumpMargin !== undefined || mayRaise) await this.#chooseWork(revisions, request);
+    await this.#estimateTotal(revisions, request);
     if (!request.dryRun || leasesRaised === 0) return;
     this.#readiness.record({ rates: await revisions.measure(leasesRaised) });
   }
@@ -84,7 +91,7 @@ export class Preparation {
       // revisions too.
       const isRaised = await revisions.canWriteWithin(missed, EXPLICIT_BUMP_LIMIT_SECONDS);
       this.#readiness.record({ isRaised });
-      const text = 'the primary received writes after replication ended';
+      const text = 'the primary has accepted writes that the standby did not receive';
       if (missed > 0) this.#context.logger.warn({ missed, isRaised }, text);
       if (missed > 0 && isRaised) await revisions.raise(target + missed);
       this.#steps.enter('writing keys once more');
@@ -129,6 +136,16 @@ export class Preparation {
       revisions.estimateFor(request, target, this.#context.logger),
     );
     this.#readiness.record(chosen);
+  }
+
+  /** `run` passes the missed writes after the chosen work, so they do not affect that choice. */
+  async #estimateTotal(revisions: PromotionRevisions, request: PromotionRequest): Promise<void> {
+    const { facts } = this.#readiness;
+    const lead = reportedLead(facts);
+    if (lead === 0 || !shouldRaiseRevision(facts, request)) return;
+    const target = revisionTarget(facts, request) + lead;
+    const totalWork = await revisions.estimateFor(request, target, this.#context.logger);
+    this.#readiness.record({ totalWork });
   }
 
   /** Returns the recorded target, or the higher one that a resumed failover needs and can reach. */

@@ -14,7 +14,7 @@ export function positionsOf(facts: PromotionFacts) {
     revision: facts.revision,
     highest_revision: Math.max(
       highestRevision(facts),
-      facts.reportedRevision ?? facts.revision + (facts.missed ?? 0),
+      facts.reported?.revision ?? facts.revision + (facts.missed ?? 0),
     ),
     destination_revision: facts.destinationRevision,
   } satisfies Partial<PromotionStatus>;

@@ -10,6 +10,7 @@ import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { readSourceRevision } from '../../server/promotion/source-revision.ts';
+import { readStoredRevision } from '../../server/promotion/stored-revision.ts';
 import {
   type PromotionIssue,
   type PromotionRequest,
@@ -241,7 +242,6 @@ export class MirrorPromotion {
     const { key } = this.#store(replication.destination.client);
     await this.#checks.findLeftovers(this.request, replication, key, signal);
     if (this.request.dryRun) {
-      await this.#readReportedRevision();
       if (this.keepsHistory) await this.#checks.readHistory(replication, signal);
       await this.#checks.settled();
       await this.#readiness.readLockKeys(replication);
@@ -368,8 +368,8 @@ export class MirrorPromotion {
     const { isSourceAnswering, diverged } = this.#readiness.facts;
     if (isSourceAnswering || diverged !== undefined || this.#context.config.source !== 'raft')
       return;
-    const reportedRevision = await readSourceRevision(this.#context, this.#options.clusterId);
-    this.#readiness.record({ reportedRevision });
+    const reported = await readSourceRevision(this.#context, this.#options.clusterId);
+    this.#readiness.record({ reported });
   }
 
   #store(client: EtcdClient): PromotionRecordStore {
@@ -387,6 +387,7 @@ export class MirrorPromotion {
     const limitMs = request.dryRun ? DRY_RUN_DRAIN_MS : Number.POSITIVE_INFINITY;
     this.#steps.enter('asking the source');
     const barrier = await this.#readiness.query(replication, signal);
+    if (request.dryRun) await this.#readReportedRevision();
     this.#steps.enter('draining');
     const { client } = replication.destination;
     const rehearsal = request.dryRun ? await this.#options.inspectRehearsal?.(signal) : undefined;
@@ -476,7 +477,10 @@ export class MirrorPromotion {
     const { config, logger } = this.#context;
     const { client } = replication.destination;
     const { rehearsal } = this.request;
-    const retired = rehearsal ? keepLearner : startRetiring(replication, this.#readiness, signal);
+    const readStored = () => readStoredRevision(this.#context, this.#options.clusterId);
+    const retired = rehearsal
+      ? keepLearner
+      : startRetiring(replication, this.#readiness, signal, readStored);
     const store = this.#store(client);
     const graceSeconds = this.#recorded?.opening?.leaseGrace ?? 0;
     const leases = new PromotionLeases({

@@ -16,11 +16,14 @@ export interface Retired extends RetireResult {
  * Starts removing the learner from the source, which also counts the writes that the source has
  * accepted since replication ended (`missed`). Returns a function that waits for the result, but
  * does not keep clients waiting for a source that is down.
+ *
+ * @param readStored returns the revision at which such a source was last seen
  */
 export function startRetiring(
   replication: PromotionPipeline,
   readiness: Pick<PromotionReadiness, 'facts' | 'sourceDeadline'>,
   signal: AbortSignal,
+  readStored?: () => Promise<number | undefined>,
 ): () => Promise<Retired> {
   const { confirmed: index, revision, diverged, isSourceAnswering } = readiness.facts;
   const deadline = readiness.sourceDeadline(replication, signal);
@@ -30,10 +33,15 @@ export function startRetiring(
   const retiring = retire(replication, { index, revision }, mayHaveTenants, until);
   // A failure is thrown when the result is awaited.
   retiring.catch(() => undefined);
+  const stored = isSourceAnswering ? undefined : readStored?.();
   return async () => {
     const result = await (deadline?.limit(retiring, request) ?? retiring);
     // The writes of a diverged source cannot be counted.
-    return diverged === undefined ? result : { ...result, missed: undefined, lost: undefined };
+    if (diverged !== undefined) return { ...result, missed: undefined, lost: undefined };
+    if (result.missed !== undefined) return result;
+    const lead = ((await stored) ?? 0) - revision;
+    // A lead of 0 does not prove that nothing was written later.
+    return lead > 0 ? { ...result, missed: lead, lost: lead } : result;
   };
 }
 

@@ -60,6 +60,11 @@ export function unapplied({ received, committed, endedAt }: PromotionFacts): num
   return countEntriesBetween(endedAt ?? committed, received);
 }
 
+/** A dry run's prediction of `PromotionFacts.missed`. */
+export function reportedLead({ reported, revision }: PromotionFacts): number {
+  return Math.max(0, (reported?.revision ?? 0) - revision);
+}
+
 /** Returns the revision that the destination must exceed before clients arrive. */
 export function revisionTarget(
   facts: PromotionFacts,
@@ -188,9 +193,10 @@ export function revisionWarnings(
   if (!shouldRaiseRevision(facts, request))
     return lowRevisionWarnings(facts, remedy(facts, work, request));
   const compaction = request.bumpMargin === undefined ? uncompacted : [];
-  if (work.revisions + work.keys === 0 && facts.mayCompact === false) return compaction;
-  const time = work.rates === undefined ? 'a moment' : `about ${Math.ceil(secondsFor(work))} s`;
-  const text = `to avoid reusing the primary's revisions, ${describeWork(work)} before clients can switch, which takes ${time}`;
+  const total = facts.totalWork ?? work;
+  if (total.revisions + total.keys === 0 && facts.mayCompact === false) return compaction;
+  const time = total.rates === undefined ? 'a moment' : `about ${Math.ceil(secondsFor(total))} s`;
+  const text = `to avoid reusing the primary's revisions, ${describeWork(total)} before clients can switch, which takes ${time}`;
   return [{ text }, ...partition, ...compaction];
 }
 
@@ -202,7 +208,7 @@ function describeWork(work: RevisionWork): string {
 }
 
 function lowRevisionWarnings(facts: PromotionFacts, action: string): PromotionIssue[] {
-  const { destinationRevision, missed = 0, work } = facts;
+  const { destinationRevision, missed = reportedLead(facts), work } = facts;
   const highest = highestRevision(facts) + missed;
   // The destination has not been queried yet.
   if (destinationRevision === 0) return [];

@@ -223,9 +223,8 @@ function lossWarnings(
 }
 
 function missedWriteWarnings(facts: PromotionFacts): PromotionIssue[] {
-  const { missed = 0, lost = missed, reportedRevision, isInRehearsal, revision } = facts;
-  if (reportedRevision !== undefined)
-    return [{ text: warnOfLead(reportedRevision, isInRehearsal ? 0 : revision) }];
+  const { missed = 0, lost = missed, reported, isInRehearsal, revision } = facts;
+  if (reported !== undefined) return [{ text: warnOfLead(reported, isInRehearsal ? 0 : revision) }];
   if (lost === 0) return [];
   return [{ text: describeMissedWrites(lost) }];
 }

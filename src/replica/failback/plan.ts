@@ -8,7 +8,7 @@ import { findCluster } from '../../learner/membership/learner-member.ts';
 import { requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { newMemberId, ownMember } from '../../learner/membership/source-members.ts';
 import { checkOldHistory } from '../../old-source/rebuilt.ts';
-import { type ClusterView, discover } from '../../transport/discovery.ts';
+import { type ClusterView, discover, NO_PEER_REACHED } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import type { PeerServer } from '../../transport/server.ts';
 import { isVirtual, requireDistinctIdSuffixes } from '../cluster/standby-cluster.ts';
@@ -204,6 +204,14 @@ interface Survey extends ClusterView {
   readonly problems: readonly string[];
 }
 
+function unmetRequirement({ code, message }: SyncerError): string {
+  if (code === 'SOURCE_UNAUTHORISED')
+    return 'accept the configured login, so repeat any change of that password there';
+  return code === 'SOURCE_UNREACHABLE' && message.includes(NO_PEER_REACHED)
+    ? 'be reachable at its peer ports, so check the firewall if it is running'
+    : 'be running and have a leader';
+}
+
 /** @param expectedId undefined if the caller checks the ID */
 async function survey(
   side: string,
@@ -214,11 +222,7 @@ async function survey(
 ): Promise<Survey> {
   const view = await find().catch((error: unknown) => {
     if (!(error instanceof SyncerError)) throw error;
-    const need =
-      error.code === 'SOURCE_UNAUTHORISED'
-        ? 'accept the configured login, so repeat any change of that password there'
-        : 'be running and have a leader';
-    throw failbackRefused(`the ${side} must ${need}: ${error.message}`);
+    throw failbackRefused(`the ${side} must ${unmetRequirement(error)}: ${error.message}`);
   });
   if (view === undefined) throw failbackRefused(`the ${side} was not found at its URLs`);
   const { clusterId } = view;

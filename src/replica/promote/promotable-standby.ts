@@ -5,7 +5,6 @@ import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, untilAborted, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { AlarmName } from '../../clusters/alarms.ts';
-import { sourceCluster } from '../../clusters/cluster.ts';
 import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { MemberProbe } from '../../clusters/serving.ts';
 import type { Context } from '../../config/context.ts';
@@ -20,7 +19,10 @@ import {
   type SkipOptions,
   type SkipPlan,
 } from '../../server/promotion/skip-plan.ts';
-import { SourceRevision } from '../../server/promotion/source-revision.ts';
+import {
+  type SourceRevision,
+  trackSourceRevision,
+} from '../../server/promotion/source-revision.ts';
 import { hasRecentAttempt } from '../../server/status/fields/cleanup-status.ts';
 import { peerUrl } from '../../transport/peer-http.ts';
 import { makePromotionDurable } from '../adoption/adopter.ts';
@@ -325,7 +327,7 @@ export class PromotableStandby implements Promotable {
   }
 
   trackSourceRevision(): SourceRevision {
-    return new SourceRevision(sourceCluster(this.#context), this.clusterId);
+    return trackSourceRevision(this.#context, this.clusterId);
   }
 
   async standbyRevision(signal = this.#session.ended): Promise<number> {

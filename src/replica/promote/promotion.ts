@@ -15,6 +15,7 @@ import {
 } from '../../server/promotion/skip-plan.ts';
 import { describeMissedWrites, warnOfLead } from '../../server/promotion/source-revision.ts';
 import { refuseOtherId } from '../../server/promotion/standby-id.ts';
+import type { RevisionReport } from '../../server/promotion/types.ts';
 import {
   type PromotionIssue,
   type PromotionRequest,
@@ -85,8 +86,7 @@ export class ReplicaPromotion implements Promotion {
    * the learner; undefined if unknown.
    */
   #missedWrites: number | undefined;
-  /** See `Reported`. */
-  #reportedRevision: number | undefined;
+  #reported: RevisionReport | undefined;
   #skipPlan: SkipPlan | undefined;
   /** True if this failover has ended a rehearsal, whose clients may still be connected. */
   #endsRehearsal = false;
@@ -203,12 +203,12 @@ export class ReplicaPromotion implements Promotion {
 
   /** The writes that the standby is known to lack. */
   get #lostWrites(): number {
-    const lead = this.#revision > 0 ? (this.#reportedRevision ?? 0) - this.#revision : 0;
+    const lead = this.#revision > 0 ? (this.#reported?.revision ?? 0) - this.#revision : 0;
     return this.#missedWrites ?? Math.max(0, lead);
   }
 
   get #lossWarning(): string | undefined {
-    const [reported, lost] = [this.#reportedRevision, this.#lostWrites];
+    const [reported, lost] = [this.#reported, this.#lostWrites];
     if (this.request.dryRun) return reported ? warnOfLead(reported, this.#revision) : undefined;
     if (lost === 0) return undefined;
     const areSkipped = lost < (this.#options.standby.skippedRevisions ?? 0);
@@ -289,7 +289,7 @@ export class ReplicaPromotion implements Promotion {
             await this.#readRevision(read);
             if (!this.request.rehearsal)
               this.#skipPlan = await standby.planSkip(
-                { ...this.request, reportedRevision: this.#reportedRevision },
+                { ...this.request, reportedRevision: this.#reported?.revision },
                 signal,
               );
           }
@@ -349,7 +349,7 @@ export class ReplicaPromotion implements Promotion {
       update: async () => {
         if (this.#drain.isSourceReachable) return;
         await first;
-        this.#reportedRevision = await source.read();
+        this.#reported = await source.read();
       },
       [Symbol.dispose]: () => source[Symbol.dispose](),
     };
@@ -388,7 +388,7 @@ export class ReplicaPromotion implements Promotion {
       keepWatches: keepWatches && !this.#endsRehearsal,
       skipCompaction,
       rehearsal,
-      reportedRevision: this.#reportedRevision,
+      reportedRevision: this.#reported?.revision,
     });
   }
 

@@ -3,6 +3,8 @@ import { formatCountOf } from '../../base/util/units.ts';
 import { type Cluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { SOURCE_PROBE_MS } from './source-wait.ts';
+import { readStoredRevision } from './stored-revision.ts';
+import { MISSED_WRITES, type RevisionReport } from './types.ts';
 
 /** Tracks the source's revision at its client ports, which may work while its peer ports do not. */
 export class SourceRevision implements Disposable {
@@ -11,16 +13,22 @@ export class SourceRevision implements Disposable {
   readonly #closed = new AbortController();
   /** An endpoint is asked again only after it has answered, so a lost site is waited for once. */
   readonly #toAsk: string[];
+  readonly #stored: Promise<number | undefined> | undefined;
   #highest: number | undefined;
 
-  constructor(source: Pick<Cluster, 'endpoints' | 'revisionAt'>, clusterId: bigint) {
+  constructor(
+    source: Pick<Cluster, 'endpoints' | 'revisionAt'>,
+    clusterId: bigint,
+    stored?: Promise<number | undefined>,
+  ) {
+    this.#stored = stored;
     this.#source = source;
     this.#clusterId = clusterId;
     this.#toAsk = [...source.endpoints];
   }
 
   /** Returns the highest revision so far, if any. A late answer counts for the next call. Never rejects. */
-  async read(): Promise<number | undefined> {
+  async read(): Promise<RevisionReport | undefined> {
     const endpoints = this.#toAsk.splice(0);
     const answered = new Condition();
     let pending = endpoints.length;
@@ -30,7 +38,8 @@ export class SourceRevision implements Disposable {
         answered.notify();
       });
     await answered.until(() => pending === 0, { timeoutMs: SOURCE_PROBE_MS });
-    return this.#highest;
+    const revision = Math.max((await this.#stored) ?? 0, this.#highest ?? 0);
+    return revision > 0 ? { revision, responds: this.#highest !== undefined } : undefined;
   }
 
   [Symbol.dispose](): void {
@@ -47,12 +56,17 @@ export class SourceRevision implements Disposable {
   }
 }
 
+export function trackSourceRevision(context: Context, clusterId: bigint): SourceRevision {
+  const stored = readStoredRevision(context, clusterId);
+  return new SourceRevision(sourceCluster(context), clusterId, stored);
+}
+
 /** Reads it once, for a dry run. */
 export async function readSourceRevision(
   context: Context,
   clusterId: bigint,
-): Promise<number | undefined> {
-  using source = new SourceRevision(sourceCluster(context), clusterId);
+): Promise<RevisionReport | undefined> {
+  using source = trackSourceRevision(context, clusterId);
   return await source.read();
 }
 
@@ -67,11 +81,14 @@ export function describeLead(revision: number, replicated: number): string {
     : `at revision ${revision}`;
 }
 
-/** A dry run's warning about a source that responds only at its client ports. */
-export function warnOfLead(revision: number, replicated = 0): string {
-  return `the primary still responds at a client port, and is ${describeLead(revision, replicated)}: check its quorum and its peer ports first, because a failover loses the writes that have not arrived`;
+/** A dry run's warning about a source that responds, or last responded, only at its client ports. */
+export function warnOfLead({ revision, responds }: RevisionReport, replicated = 0): string {
+  const lead = describeLead(revision, replicated);
+  if (!responds)
+    return `the primary was ${lead} when it last responded at a client port: a failover loses the writes that have not arrived`;
+  return `the primary still responds at a client port, and is ${lead}: check its quorum and its peer ports first, because a failover loses the writes that have not arrived`;
 }
 
 export function describeMissedWrites(count: number): string {
-  return `the old primary accepted ${count} more writes after replication ended, which the standby does not have (the count may include expired leases)`;
+  return `the old primary accepted ${count} more ${count === 1 ? 'write' : 'writes'} ${MISSED_WRITES} (the count may include expired leases)`;
 }

@@ -79,12 +79,22 @@ export function describeStep(step: ShownStep): string {
   return STEP_LABELS[step] ?? step;
 }
 
+/** The highest revision that has been seen at the client ports of a source that the learner has lost. */
+export interface RevisionReport {
+  readonly revision: number;
+  /** False if the revision is known only from earlier in the outage. */
+  readonly responds: boolean;
+}
+
 /** A blocker or a warning, with advice on what to do. */
 export interface PromotionIssue {
   /** undefined = the issue has no code in the error catalogue. */
   readonly code?: ErrorCode;
   readonly text: string;
 }
+
+/** Part of the warning that counts the lost writes, which a report makes its headline. */
+export const MISSED_WRITES = 'than the standby received';
 
 /** Begins the warning about a failover's loss in mirror mode. A report states that loss only once. */
 export const UNSENT_WRITES = 'any writes that the primary acknowledged but never sent are lost';
@@ -191,7 +201,9 @@ export interface PromotionFacts {
   /** How many of those may be in the pair's scope; undefined = all of them. */
   readonly lost?: number | undefined;
   /** In a dry run, the revision at the client ports of a source that did not answer the learner. */
-  readonly reportedRevision?: number | undefined;
+  readonly reported?: RevisionReport | undefined;
+  /** In a dry run, `work` together with the writes that pass the reported revision. */
+  readonly totalWork?: RevisionWork | undefined;
   /** The source revision that the destination's data corresponds to. */
   readonly revision: number;
   /**

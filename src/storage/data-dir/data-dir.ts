@@ -21,6 +21,7 @@ import { ADDRESSES_FORMAT } from './known-addresses.ts';
 import { type KnownVersions, VERSIONS_FORMAT } from './known-versions.ts';
 import { LEARNER_URLS_FORMAT, type LearnerUrls } from './learner-urls.ts';
 import { MEMBER_NAMES_FORMAT, type MemberNames } from './member-names.ts';
+import { SEEN_REVISION_FORMAT, type SeenRevision } from './seen-revision.ts';
 import { SETTLED_FORMAT, type SettledEntries } from './settled-readings.ts';
 import { DIRECTION_FORMAT, type StoredDirection } from './stored-direction.ts';
 import { TimestampFile } from './timestamp-file.ts';
@@ -62,6 +63,7 @@ const NAMES = {
   settledReadings: 'settled-readings.json',
   sourceHeard: 'source-heard',
   sourceLevel: 'source-level',
+  seenRevision: 'seen-revision.json',
   mirrorRehearsal: 'mirror-rehearsal.json',
   lastCheck: 'last-check.json',
   clients: 'clients.json',
@@ -511,6 +513,10 @@ export class DataDir {
   /** The last time this instance had everything that the source had committed. */
   get lastCaughtUp(): TimestampFile {
     return new TimestampFile(this.#pathOf('sourceLevel'));
+  }
+
+  get seenRevision(): AtomicFile<SeenRevision> {
+    return this.#file('seenRevision', SEEN_REVISION_FORMAT);
   }
 
   /** Learners that `leave` removed permanently. */

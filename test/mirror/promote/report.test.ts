@@ -2,6 +2,7 @@ import { expect, test } from 'vitest';
 import { promotionText, statusToReport } from '../../../src/cli/promote/report.ts';
 import { requireOwnOutcome } from '../../../src/server/promotion/outcome.ts';
 import { FINISH_REQUEST } from '../../../src/server/promotion/queue.ts';
+import { describeMissedWrites } from '../../../src/server/promotion/source-revision.ts';
 import type { PromotionStatus } from '../../../src/server/promotion/types.ts';
 
 const DONE: PromotionStatus = {
@@ -79,4 +80,11 @@ test("a dry run does not give the revision before a backlog as the source's high
   expect(promotionText(dryRun)).toContain('primary up to 9,');
   const behind = { ...dryRun, received: 30, committed: 30 };
   expect(promotionText(behind)).toContain('primary at 9 before the backlog,');
+});
+
+test('a counted loss is the headline, and is stated once', () => {
+  const warnings = [{ text: describeMissedWrites(5) }];
+  const text = promotionText({ ...DONE, complete: false, warnings });
+  expect(text).toContain('\nKnown loss: the old primary accepted 5 more writes than the standby');
+  expect(text).not.toMatch(/Possible loss|warning:/);
 });

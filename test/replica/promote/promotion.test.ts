@@ -89,7 +89,7 @@ class CaughtUpStandby implements Promotable {
   reported: number | undefined;
   skippedRevisions: number | undefined;
   trackSourceRevision = () => ({
-    read: async () => this.reported,
+    read: async () => (this.reported ? { revision: this.reported, responds: true } : undefined),
     [Symbol.dispose]: () => undefined,
   });
   standbyRevision = async () => this.revision;

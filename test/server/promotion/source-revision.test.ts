@@ -1,11 +1,21 @@
-import { expect, test, vi } from 'vitest';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { createLogger } from '../../../src/base/logger.ts';
+import { contextOf } from '../../../src/config/context.ts';
+import { loadConfig } from '../../../src/config/load.ts';
 import {
   estimateLostRevisions,
   MAX_JUMP,
   planSkip,
 } from '../../../src/server/promotion/skip-plan.ts';
-import { SourceRevision } from '../../../src/server/promotion/source-revision.ts';
+import {
+  readSourceRevision,
+  SourceRevision,
+} from '../../../src/server/promotion/source-revision.ts';
 import { SOURCE_PROBE_MS } from '../../../src/server/promotion/source-wait.ts';
+import { storeRevision } from '../../../src/server/promotion/stored-revision.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 
 test('a silent endpoint is waited for once, and its late answer counts', async () => {
@@ -18,9 +28,9 @@ test('a silent endpoint is waited for once, and its late answer counts', async (
   using source = new SourceRevision({ endpoints: ['slow', 'behind'], revisionAt }, 1n);
   const first = source.read();
   await vi.advanceTimersByTimeAsync(SOURCE_PROBE_MS);
-  expect([await first, await source.read()]).toEqual([7, 7]);
+  expect([await first, await source.read()]).toMatchObject([{ revision: 7 }, { revision: 7 }]);
   await vi.advanceTimersByTimeAsync(SOURCE_PROBE_MS);
-  expect(await source.read()).toBe(90);
+  expect(await source.read()).toEqual({ revision: 90, responds: true });
 });
 
 test('a reported revision never lowers the skip, and raises it only up to the limit', () => {
@@ -30,4 +40,22 @@ test('a reported revision never lowers the skip, and raises it only up to the li
   const plan = planSkip(estimateLostRevisions(0, 0, Number.MAX_SAFE_INTEGER), {}, {});
   expect(plan).toMatchObject({ written: 100_000, jump: MAX_JUMP });
   expect(plan.excess).toBeGreaterThan(0);
+});
+
+test('a stored revision counts for its cluster until replication catches up', async () => {
+  const dataDir = await mkdtemp(join(tmpdir(), 'seen-revision-'));
+  onTestFinished(() => rm(dataDir, { recursive: true }));
+  const logger = createLogger({ level: 'fatal', format: 'json' });
+  const context = contextOf(loadConfig({ dataDir }, {}), logger);
+  const { seenRevision } = context.config.dataDir;
+  await writeFile(seenRevision.path, 'damaged');
+  expect(await readSourceRevision(context, 1n)).toBeUndefined();
+
+  for (const revision of [90, 7]) await storeRevision(context, 1n, revision);
+  expect(await readSourceRevision(context, 1n)).toEqual({ revision: 90, responds: false });
+  expect(await readSourceRevision(context, 2n)).toBeUndefined();
+
+  await seenRevision.write({ clusterId: 1n, revision: 90, atMs: Date.now() - 60_000 });
+  await writeFile(join(dataDir, 'source-level'), '0');
+  expect(await readSourceRevision(context, 1n)).toBeUndefined();
 });

@@ -152,6 +152,37 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     });
   });
 
+  test('a passive instance names the risks that the active one reports', () => {
+    const keys = { name: 'keys', state: 'unmet', evidence: 'a key was deleted' } as const;
+    const { text, risks } = overviewIn('healthy', () => ({ conditions: [keys] }))!.failover;
+    const via = { url: 'http://one:9380', state: 'warning', text, risks } as const;
+    const overview = overviewIn('healthy', () => ({ failover: { answer: 'yes', via } }));
+    expect(overview?.failover.detail).toMatch(/^A key was deleted\. This instance would forward/);
+  });
+
+  test('an old primary that accepts writes is not listed as down', () => {
+    const overview = overviewIn('promoted', status => ({
+      ...withMembersDown(status, 'source'),
+      old_source: { state: 'writable' },
+    }));
+    expect(overview?.source.members.map(({ state }) => state)).toEqual(Array(3).fill('unknown'));
+  });
+
+  test.each([
+    [2, 'waiting for the grace to end'],
+    [1, 'waiting for clients to renew their leases, 0 of 2'],
+  ])('with a grace for %i of 2 leases, the promotion is %s', (kept, text) => {
+    const status = statusIn('promoted', ({ promotion }) => ({
+      promotion: {
+        ...promotion!,
+        step: 'settling leases',
+        leases: { watched: 2, alive: 0, revoked: 0, gone: 0, unknown: 0 },
+        lease_grace: { leases: kept, seconds_left: 60 },
+      },
+    }));
+    expect(formatStatus(status, { columns: 120 })).toContain(text);
+  });
+
   test('the text starts with the answers, and has positions only if verbose', () => {
     const status = statusIn('healthy');
     const text = formatStatus(status, { columns: 80 });

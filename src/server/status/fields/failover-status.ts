@@ -7,6 +7,7 @@ export type FailoverStatus =
         readonly url: string;
         readonly text: string;
         readonly state: 'good' | 'warning';
+        readonly risks?: readonly string[] | undefined;
       };
     }
   | {

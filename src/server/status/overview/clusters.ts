@@ -81,9 +81,7 @@ function membersOfSource(status: Status, situation: Situation, list: MemberList)
   const isOpen = situation !== 'promoted' && situation !== 'superseded' && peers.length > 0;
   if (!isOpen || !hasLearner(status)) {
     const [server] = isOpen && connected && !hasLostSource(status) ? peers : [];
-    const members = list.members.map(member =>
-      status.source_serving ? { ...member, responds: servesClients(status, member, list) } : member,
-    );
+    const members = withClientPorts(status, list);
     return members.length > 0
       ? sorted(members.map(member => describeMember(member, list.leader)))
       : list.endpoints.map(url => ({ url, state: url === server?.url ? 'up' : 'unknown' }));
@@ -95,6 +93,18 @@ function membersOfSource(status: Status, situation: Situation, list: MemberList)
     return describeMember({ ...listed, responds }, current);
   });
   return sorted(described);
+}
+
+/** The list may have been polled at the peer ports, but the rows show client URLs. */
+function withClientPorts(status: Status, list: MemberList): readonly ListedMember[] {
+  const { members } = list;
+  if (status.source_serving)
+    return members.map(member => ({ ...member, responds: servesClients(status, member, list) }));
+  const isServing =
+    status.old_source?.state === 'writable' || status.old_source?.state === 'fenced';
+  if (!isServing || members.some(({ responds }) => responds)) return members;
+  // The old primary's state does not tell which of its members have responded.
+  return members.map(member => ({ ...member, responds: undefined }));
 }
 
 /** Returns undefined for a member of a serving source that is not among the endpoints that are asked. */

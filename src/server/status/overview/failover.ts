@@ -35,7 +35,8 @@ export function describeFailover(status: Status, situation: Situation): Failover
   }
   if (failover.via === undefined) return describeOutcome(status, situation);
   const { url, ...summary } = failover.via;
-  const detail = `This instance would forward it to the one at ${url}, whose status has the details.`;
+  const referral = `This instance would forward it to the one at ${url}, whose status has the details.`;
+  const detail = [...(summary.risks ?? []).map(risk => `${capitalize(risk)}.`), referral].join(' ');
   return { answer: 'yes', ...summary, detail };
 }
 
@@ -72,9 +73,11 @@ function describeOutcome(status: Status, situation: Situation): Failover {
         (state === 'unmet' || (state === 'unknown' && name !== 'version')) &&
         !covered.includes(name),
     )
-    .map(condition => (isInVerdict(condition, status) ? SEE_VERDICT : condition.evidence))
+    .map(({ evidence }) => evidence)
     .concat(status.rehearsal?.failover_warning ?? [])
     .concat(hasOnlyStandbyFence(status.promotion_options) ? ONLY_STANDBY_FENCE : []);
+  const inVerdict = conditions.filter(each => isInVerdict(each, status)).map(each => each.evidence);
+  const shown = new Set(risks.map(risk => (inVerdict.includes(risk) ? SEE_VERDICT : risk)));
   const options = describeOptions(status.promotion_options);
   const delay =
     situation === 'rehearsing'
@@ -88,7 +91,7 @@ function describeOutcome(status: Status, situation: Situation): Failover {
     isMissingWrites || isUnmet('source')
       ? `Any writes to the primary ${since} may be lost.`
       : 'Only writes that have not reached etcd-syncer would be lost.',
-    ...[...new Set(risks)].map(risk => `${capitalize(risk)}.`),
+    ...[...shown].map(risk => `${capitalize(risk)}.`),
     status.revision_skip &&
       describeSkip(status.revision_skip, configurationIn(status), status.promotion_options),
     options && `It would use ${options}.`,
@@ -104,7 +107,13 @@ function describeOutcome(status: Status, situation: Situation): Failover {
         : delay
           ? 'Yes, after catching up'
           : 'Yes';
-  return { answer: 'yes', state: isGood ? 'good' : 'warning', text, detail };
+  return {
+    answer: 'yes',
+    state: isGood ? 'good' : 'warning',
+    text,
+    detail,
+    ...(risks.length > 0 && { risks }),
+  };
 }
 
 function no(detail: string): Failover {

@@ -27,13 +27,16 @@ const READS: Readonly<Record<Configuration, string>> = {
   replica: 'replica mode: reads as a raft learner',
 };
 
-/** @param status with its verdict and conditions */
-export function overviewOf(status: Status, nowMs: number): Overview {
+/**
+ * @param status with its verdict and conditions
+ * @param reportedAt the last `replicated_at` of the instance that this one has followed
+ */
+export function overviewOf(status: Status, nowMs: number, reportedAt?: string): Overview {
   const situation = situationOf(status);
   const clusters = describeClusters(status, situation);
   return {
     primary: findPrimary(status, situation, clusters, nowMs),
-    standby_data: describeData(status, situation, nowMs),
+    standby_data: describeData(status, situation, nowMs, reportedAt),
     failover: describeFailover(status, situation),
     ...clusters,
     link: describeLink(status, situation),
@@ -120,6 +123,7 @@ function describeData(
   status: Status,
   situation: Situation,
   nowMs: number,
+  reportedAt: string | undefined,
 ): Overview['standby_data'] {
   const { replicated_at: as_of, lag, destination, replica } = status;
   const unknown = (detail: string) => ({ state: 'unknown', text: 'Unknown', detail }) as const;
@@ -143,6 +147,15 @@ function describeData(
     "Updates are paused. It also has the rehearsal's own writes, which will be discarded.";
   if (as_of === undefined) {
     if (paused) return { state: 'warning', text: "As of the rehearsal's start", detail: paused };
+    if (reportedAt !== undefined) {
+      const detail = 'That is the last report of the instance that was active.';
+      return {
+        as_of: reportedAt,
+        state: 'warning',
+        text: `As of ${formatTime(reportedAt)}`,
+        detail,
+      };
+    }
     const { caught_up_at } = status;
     const reason = 'It has not been seen to catch up since this process started.';
     const before =

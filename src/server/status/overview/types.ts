@@ -21,7 +21,11 @@ export interface Overview {
   /** The standby has every write that the primary had committed at `as_of`, if that is present. */
   readonly standby_data: Answer & { readonly as_of?: string | undefined };
   /** Whether `promote --accept-loss` would make the standby writable now. */
-  readonly failover: Answer & { readonly answer: 'yes' | 'no' | 'unknown' };
+  readonly failover: Answer & {
+    readonly answer: 'yes' | 'no' | 'unknown';
+    /** The risks in `detail`, as clauses that a passive instance can repeat. */
+    readonly risks?: readonly string[] | undefined;
+  };
   readonly source: ClusterOverview;
   readonly destination: ClusterOverview;
   readonly link: LinkOverview;

@@ -2,6 +2,7 @@ import { withTimeout } from '../../../base/util/pause.ts';
 import { sourceCluster } from '../../../clusters/cluster.ts';
 import type { Context } from '../../../config/context.ts';
 import type { Config } from '../../../config/options.ts';
+import { storeRevision } from '../../promotion/stored-revision.ts';
 import type { ServingSource } from '../fields/source-status.ts';
 import { hasLearner, hasLostSource } from '../figures.ts';
 import { situationOf } from '../situation.ts';
@@ -56,8 +57,7 @@ async function findServing(
   const asked = source.endpoints.map(url => source.revisionAt(url, clusterId, search));
   const answers = (await Promise.all(asked)).filter(answer => answer !== undefined);
   if (answers.length === 0) return undefined;
-  return {
-    revision: Math.max(...answers.map(({ revision }) => revision)),
-    members: answers.map(({ memberId }) => memberId.toString(16)),
-  };
+  const revision = Math.max(...answers.map(answer => answer.revision));
+  await storeRevision(context, clusterId, revision);
+  return { revision, members: answers.map(({ memberId }) => memberId.toString(16)) };
 }

@@ -309,13 +309,17 @@ function describeCheck({ at, keys, differences, failed_at: failed }: CheckStatus
 }
 
 function describePromotion(promotion: PromotionStatus): string {
-  const { progress, ready, hindrances, leases } = promotion;
+  const { progress, ready, hindrances, leases, lease_grace } = promotion;
   const parts = [describeStep(shownStep(promotion))];
   if (progress !== undefined) parts.push(describeStepProgress(progress));
   if (!ready) parts.push(...hindrances.map(({ text }) => text));
   if (leases !== undefined && leases.watched > 0) {
     const { watched, alive, revoked, gone, unknown } = leases;
-    parts.push(`${alive + revoked + gone + unknown} of ${watched} leases`);
+    const settled = alive + revoked + gone + unknown;
+    // The grace's own keepalives hide those of the clients.
+    if (lease_grace !== undefined && settled + lease_grace.leases >= watched)
+      return 'waiting for the grace to end, to see which leases clients renew';
+    parts.push(`${settled} of ${watched} leases`);
   }
   return parts.join(', ');
 }
