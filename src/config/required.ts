@@ -184,14 +184,13 @@ function findAllowedPeersProblem(config: LearnerConfig): string | undefined {
 }
 
 function findHaProblem(config: Config): string | undefined {
-  if (config.source === 'raft' && !(config.join && config.sourceEndpoints.length > 0)) {
-    return '--ha needs --join and --source-endpoints';
-  }
-  if (config.httpTokenFile === undefined && config.httpClientCaFile === undefined) {
-    return '--ha needs --http-token-file or --http-client-ca-file, so that the instances can authenticate to each other';
-  }
-  if (!isInstanceReachable(config)) {
-    return `--ha needs --instance-url, or an address in --http-listen that other hosts can reach: they cannot reach ${instanceUrl(config)}`;
-  }
-  return undefined;
+  const { source, join, sourceEndpoints, httpTokenFile, httpClientCaFile } = config;
+  const missing = [
+    source === 'raft' && !(join && sourceEndpoints.length > 0) && '--join and --source-endpoints',
+    (httpTokenFile ?? httpClientCaFile) === undefined &&
+      '--http-token-file or --http-client-ca-file, so that the instances can authenticate to each other (docs/security.md#admin-access)',
+    !isInstanceReachable(config) &&
+      `--instance-url, or an address in --http-listen that other hosts can reach: they cannot reach ${instanceUrl(config)}`,
+  ].filter(Boolean);
+  return missing.length === 0 ? undefined : `--ha needs ${missing.join('. It also needs ')}`;
 }

@@ -24,6 +24,8 @@ export interface Cluster extends Reach {
   /** True if it has virtual members. Nothing else is then read from it. */
   readonly isStandby: boolean;
   readonly hasAuth: boolean;
+  /** True if the user for gateways exists, as it does when a second instance is set up. */
+  readonly hasGatewayUser?: boolean;
   /** Unknown without the root role. */
   readonly contents?: Contents | undefined;
 }

@@ -2,16 +2,34 @@ import { hostsOf } from '../config/hosts.ts';
 import type { Config } from '../config/options.ts';
 import {
   advertiseUrls,
+  instanceUrl,
   standbyAdvertiseUrls,
   switchoverAdvertiseUrls,
 } from '../config/own-urls.ts';
 import { urlOf } from '../etcd/client/endpoints.ts';
 import { addressesOf } from '../replica/setup/preflight.ts';
+import { isSecure } from './endpoints.ts';
 import type { Cluster, CommonFacts, Facts } from './facts.ts';
 import { peerUrlsOf } from './plan.ts';
 
 /** Lists the TCP connections that a configuration needs, one rule per line. */
 export function firewallRules(config: Config, facts: Facts | CommonFacts): readonly string[] {
+  return [...clusterRules(config, facts), ...(config.ha ? [instanceRule(config)] : [])];
+}
+
+function instanceRule(config: Config): string {
+  const { origin } = new URL(instanceUrl(config));
+  const urls = [withPort(origin), ...(config.mode === 'replica' ? ownPeerUrls(config) : [])];
+  return `from the other instances to ${addressesOf(urls)}, and from this host to their ports`;
+}
+
+function ownPeerUrls(config: Config): string[] {
+  return [advertiseUrls, standbyAdvertiseUrls, switchoverAdvertiseUrls].flatMap(urls =>
+    urls(config),
+  );
+}
+
+function clusterRules(config: Config, facts: Facts | CommonFacts): string[] {
   if (!('source' in facts))
     return [
       outbound('ZooKeeper servers', config.sourceClientEndpoints, config.ensemble),
@@ -20,9 +38,7 @@ export function firewallRules(config: Config, facts: Facts | CommonFacts): reado
   const { source, dest } = facts;
   const hasLearner = config.source === 'raft';
   const isReplica = config.mode === 'replica';
-  const own = [advertiseUrls, standbyAdvertiseUrls, switchoverAdvertiseUrls].flatMap(urls =>
-    urls(config),
-  );
+  const own = ownPeerUrls(config);
   const inbound = (name: string, cluster: Cluster): string =>
     `from the ${name} (${[...new Set(hostsOf(peerUrlsOf(cluster)))].join(', ')}) to ${addressesOf(own)}`;
   const sourcePeers = [...config.sourcePeers, ...peerUrlsOf(source)];
@@ -39,7 +55,6 @@ function outbound(name: string, endpoints: readonly string[], peers: readonly st
   return `from this host to the ${name} at ${addressesOf([...endpoints, ...peers].map(urlOf).map(withPort))}`;
 }
 
-/** Only an https endpoint may omit its port. */
 function withPort(url: string): string {
-  return /:\d+$/.test(url) ? url : `${url}:443`;
+  return /:\d+$/.test(url) ? url : `${url}:${isSecure(url) ? 443 : 80}`;
 }

@@ -7,7 +7,7 @@ import { SIDES } from './request.ts';
 
 /* The commands that start a gateway for a new pair, with a login that reads no application data. Pure. */
 
-const USER = 'etcd-syncer-gateway';
+export const GATEWAY_USER = 'etcd-syncer-gateway';
 
 /** For a mirror. The source counts too, since a failback makes it the standby. */
 export function chooseGatewayLogin({ config, source, dest }: Facts): Choice[] {
@@ -17,7 +17,9 @@ export function chooseGatewayLogin({ config, source, dest }: Facts): Choice[] {
     return [];
   const reason =
     'Passwords cannot be copied to etcd 3.4, so each cluster has its own login for gateways.';
-  return [{ reason, settings: { destKeepUsers: [...new Set([...config.destKeepUsers, USER])] } }];
+  return [
+    { reason, settings: { destKeepUsers: [...new Set([...config.destKeepUsers, GATEWAY_USER])] } },
+  ];
 }
 
 /** @param config as it was written to `out` */
@@ -27,14 +29,18 @@ export function gatewaySteps(config: Config, facts: Facts, out: string): string[
     return ['A gateway cannot move clients, because the keys have other names at the standby.'];
   const file = shellQuote(join(dirname(out), `${parse(out).name}.gateway-password`));
   const { created, used } = loginSides(config, facts);
-  const login = [
-    'Create a read-only login for gateways:',
-    `  (umask 077; set -C; head -c 18 /dev/urandom | base64 > ${file})`,
-    ...created.flatMap(side => createLogin(side, config, file)),
-  ];
+  const missing = created.filter(side => !facts[side].hasGatewayUser);
+  const password =
+    missing.length < created.length
+      ? [`The user ${GATEWAY_USER} already exists. Copy its password to ${file}, with mode 0600.`]
+      : [
+          'Create a read-only login for gateways:',
+          `  (umask 077; set -C; head -c 18 /dev/urandom | base64 > ${file})`,
+        ];
+  const login = [...password, ...missing.flatMap(side => createLogin(side, config, file))];
   const flags = [
     `--config=${shellQuote(out)} --data-dir=${shellQuote(dataDir.suggestedForGateway.path)}`,
-    ...used.map(side => `--${side}-user=${USER} --${side}-password-file=${file}`),
+    ...used.map(side => `--${side}-user=${GATEWAY_USER} --${side}-password-file=${file}`),
   ];
   return [
     ...(created.length > 0 ? login : []),
@@ -50,7 +56,8 @@ function loginSides(config: Config, facts: Facts): Record<'created' | 'used', re
     side => facts[side].hasAuth && facts[side].contents && (side === 'source' || !copiesUsers),
   );
   const isCopied = created.length > 0 && copiesUsers && config.prefix.length === 0;
-  if (isCopied && config.destKeepUsers.includes(USER)) return { created: SIDES, used: SIDES };
+  if (isCopied && config.destKeepUsers.includes(GATEWAY_USER))
+    return { created: SIDES, used: SIDES };
   return { created, used: isCopied ? SIDES : created };
 }
 
@@ -66,9 +73,9 @@ function createLogin(side: Side, config: Config, passwordFile: string): string[]
     variables.push(`ETCDCTL_PASSWORD="$(cat ${shellQuote(rootFile)})"`);
   return [
     `  (export ${variables.join(' ')}`,
-    `   etcdctl role add ${USER}`,
-    `   etcdctl role grant-permission --prefix ${USER} read ${shellQuote(config.checkpointPrefix)}`,
-    `   etcdctl user add ${USER} --interactive=false < ${passwordFile}`,
-    `   etcdctl user grant-role ${USER} ${USER})`,
+    `   etcdctl role add ${GATEWAY_USER}`,
+    `   etcdctl role grant-permission --prefix ${GATEWAY_USER} read ${shellQuote(config.checkpointPrefix)}`,
+    `   etcdctl user add ${GATEWAY_USER} --interactive=false < ${passwordFile}`,
+    `   etcdctl user grant-role ${GATEWAY_USER} ${GATEWAY_USER})`,
   ];
 }

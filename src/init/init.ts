@@ -1,3 +1,4 @@
+import { isIPv6 } from 'node:net';
 import { dirname, join, parse } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { Logger } from '../base/logger.ts';
@@ -22,6 +23,7 @@ import {
 import { configText } from './config-text.ts';
 import { isSecure, type Reach } from './endpoints.ts';
 import type { CommonFacts, Facts, Host } from './facts.ts';
+import { chooseHttpAddress } from './ha.ts';
 import { addressesToward, findFreePorts } from './host.ts';
 import { exists, NewFiles, refuseExisting } from './new-files.ts';
 import { keyTypeFor, preparePeerIdentity } from './peer-identity.ts';
@@ -274,12 +276,14 @@ async function surveyHost(
   const [address = '127.0.0.1'] = addresses.source;
   const firstPort = portOf(config.listenPeerUrls[0] ?? '');
   const isPortGiven = (given.listenPeerUrls ?? given.initialAdvertisePeerUrls) !== undefined;
+  const httpAddress = chooseHttpAddress(config, addresses);
+  const httpHost = isIPv6(httpAddress) ? `[${httpAddress}]` : httpAddress;
   return {
     addresses,
     peerPort: isPortGiven ? firstPort : await findFreePorts(address, firstPort, PEER_PORTS),
     httpListen:
       given.httpListen === undefined
-        ? `127.0.0.1:${await findFreePorts('127.0.0.1', portOf(config.httpListen), 1)}`
+        ? `${httpHost}:${await findFreePorts(httpAddress, portOf(config.httpListen), 1)}`
         : config.httpListen,
     // The systemd unit's directory, or else one beside the file.
     dataDir: out.startsWith('/etc/')

@@ -418,11 +418,12 @@ function chooseChecks({ source, given }: Facts, isReplica: boolean): Choice {
 
 export function chooseProcess({ host, config }: CommonFacts): Choice[] {
   const { dataDir, httpListen } = host;
+  const reason = config.ha
+    ? 'The other instances connect to this address. Behind NAT, set instance-url.'
+    : 'The default port of the status page is in use.';
   return [
     { reason: 'The local log and state. It holds a copy of all data.', settings: { dataDir } },
-    ...(httpListen === config.httpListen
-      ? []
-      : [{ reason: 'The default port of the status page is in use.', settings: { httpListen } }]),
+    ...(httpListen === config.httpListen ? [] : [{ reason, settings: { httpListen } }]),
   ];
 }
 

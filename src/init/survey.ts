@@ -29,6 +29,7 @@ import { identifyEnsemble } from '../sources/zookeeper/open-zookeeper.ts';
 import { zookeeperPreflight } from '../sources/zookeeper/preflight.ts';
 import { urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination, Source } from './facts.ts';
+import { GATEWAY_USER } from './gateway-steps.ts';
 import { MissingInput, missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 /* Reads the facts that a plan is decided from. At etcd, it uses only the client ports. */
@@ -139,7 +140,8 @@ async function surveyCluster(client: EtcdClient, config: Config): Promise<Cluste
   const reading = client.requireRoot().then(() => read(client, config));
   // A user that the operator named may be enough for a watch.
   const contents = await (client.user === undefined ? reading : unlessDenied(reading));
-  return { ...cluster, hasAuth: true, contents };
+  const roles = contents && (await client.userRoles(GATEWAY_USER as ByteString));
+  return { ...cluster, hasAuth: true, hasGatewayUser: roles !== undefined, contents };
 }
 
 async function read(client: EtcdClient, config: Config): Promise<Contents> {

@@ -526,3 +526,22 @@ for (const release of (await releasesForLongSuites()).filter(({ version }) => ve
     expect(await command('promote', '--undo', '--yes')).toContain('set at the standby ("alice")');
     expect(await read(`--user=etcd-syncer-gateway:${password}`)).toMatch(/^__etcd_syncer__/);
   });
+
+longTest(
+  '--ha names all that is missing, and keeps the password of an existing gateway user',
+  async () => {
+    const site = await setUp();
+    await site.source.etcdctl(['user', 'add', 'etcd-syncer-gateway:secret']);
+    await enableAuth(site.source);
+    const flags = ['--ha', '--mode=replica', `--source-user=root:${PASSWORD}`];
+    const refusal = await site.init(...flags, '--instance-url=http://0.0.0.0:9380');
+    expect(refusal.output).toMatch(/needs --http-token-file.*also needs --instance-url/);
+
+    writeFileSync(join(site.dir, 'token'), 'a'.repeat(32), { mode: 0o600 });
+    const { code, output } = await site.init(...flags, '--http-token-file=token');
+    expect(code, output).toBe(0);
+    expect(output).toContain(`Copy ${join(site.dir, 'token')} there`);
+    expect(output).toContain('etcd-syncer-gateway already exists');
+    expect(output).not.toMatch(/urandom|user add/);
+  },
+);

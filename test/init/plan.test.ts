@@ -6,6 +6,7 @@ import { loadConfig } from '../../src/config/load.ts';
 import { configText } from '../../src/init/config-text.ts';
 import type { Contents, Destination, Facts } from '../../src/init/facts.ts';
 import { firewallRules } from '../../src/init/firewall.ts';
+import { checkInstanceTls, chooseHttpAddress } from '../../src/init/ha.ts';
 import { plan } from '../../src/init/plan.ts';
 import type { Settings } from '../../src/init/request.ts';
 import { planZooKeeper } from '../../src/init/zookeeper-plan.ts';
@@ -289,6 +290,9 @@ test('the firewall rules name real addresses, and a watch needs no inbound one',
     'from the primary (10.0.0.1) to 10.1.0.9:2390-2402',
     'from the standby (10.1.0.1) to 10.1.0.9:2390-2402',
   ]);
+  const ha = { given: { ha: true }, host: { httpListen: '10.1.0.9:9380' } };
+  expect(rulesOf(ha).at(-1)).toContain('other instances to 10.1.0.9:9380, and');
+  expect(rulesOf({ ...ha, source: KUBERNETES }).at(-1)).toContain('10.1.0.9:2390-2402,9380, and');
   expect(rulesOf({ given: { source: 'watch' } })).toEqual([
     'from this host to the primary at 10.0.0.1:2379',
     'from this host to the standby at 10.1.0.1:2379',
@@ -419,4 +423,21 @@ describe('a ZooKeeper source', () => {
     expect(() => fileFor({ dest: OCCUPIED })).toThrow('--on-nonempty=merge');
     expect(() => fileFor({ dest: { isStandby: true } })).toThrow('replica mode');
   });
+});
+
+test('only --ha opens the HTTP port to other hosts', () => {
+  const addresses = { source: ['10.1.0.9'], dest: ['127.0.0.1'] };
+  expect(chooseHttpAddress(loadConfig({ ha: true }, {}), addresses)).toBe('10.1.0.9');
+  expect(chooseHttpAddress(loadConfig({}, {}), addresses)).toBe('127.0.0.1');
+});
+
+test('plain HTTP between instances draws a warning if a cluster uses TLS', () => {
+  const check = (given: Settings) =>
+    checkInstanceTls(
+      factsOf({ given: { ha: true, httpListen: '10.1.0.9:9380', ...given } }).config,
+    );
+  const tls = { sourceEndpoints: ['https://10.0.0.1:2379'] };
+  expect(check(tls)).toMatchObject([{ text: expect.stringContaining('password hashes') }]);
+  expect(check({})).toEqual([]);
+  expect(check({ ...tls, httpCertFile: '/http.pem', httpKeyFile: '/http.key' })).toEqual([]);
 });

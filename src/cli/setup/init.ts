@@ -14,6 +14,7 @@ import { configWarnings } from '../../config/warnings.ts';
 import type { Cluster } from '../../init/facts.ts';
 import { firewallRules } from '../../init/firewall.ts';
 import { gatewaySteps } from '../../init/gateway-steps.ts';
+import { checkInstanceTls, otherInstanceSteps } from '../../init/ha.ts';
 import type { Outcome } from '../../init/init.ts';
 import type { InitFlags } from '../../init/request.ts';
 import { isFault, isShownByInit } from '../../init/shown-findings.ts';
@@ -145,7 +146,8 @@ async function checkAndReport(
     findings.push(finding);
     if (isShownByInit(finding)) printFinding(finding);
   };
-  for (const finding of configWarnings(loaded, process.env)) onFinding(finding);
+  for (const finding of [...configWarnings(loaded, process.env), ...checkInstanceTls(config)])
+    onFinding(finding);
   const isEtcd = 'source' in facts;
   await runChecks(config, onFinding, isEtcd ? facts.source.writeRate : undefined);
   const isReady = findings.every(({ state }) => state !== 'error');
@@ -161,6 +163,7 @@ async function checkAndReport(
     'Firewalls must allow TCP:',
     ...firewallRules(config, facts).map(rule => `  ${rule}`),
     '',
+    ...otherInstanceSteps(config),
     ...(isEtcd ? gatewaySteps(config, facts, out) : migrationSteps(config, out)),
     '',
     ...(isEtcd && needsLift ? await revisionSteps(context, facts, out) : []),
