@@ -6,27 +6,34 @@ import { requireEndpoints } from '../../config/required.ts';
 import { openStandbyClient } from '../../replica/membership/standby-client.ts';
 import { interruptSignal, printResult, stderrLogger } from '../terminal/command-io.ts';
 
+interface ConfirmFlags {
+  readonly clusterId?: bigint;
+  readonly acceptLoss?: boolean;
+  readonly dryRun?: boolean;
+  readonly json?: boolean;
+}
+
 /** `promote --confirm-primary`, which needs only the cluster that it names. */
-export async function confirm(
-  config: Config,
-  primary: bigint,
-  flags: { readonly clusterId?: bigint; readonly json?: boolean },
-): Promise<void> {
+export async function confirm(config: Config, primary: bigint, flags: ConfirmFlags): Promise<void> {
   if (config.mode !== 'replica' && config.sourceEndpoints.length === 0)
     requireEndpoints('dest', config);
   const context = contextOf(config, stderrLogger(config));
   using access = new PairAccess(context, config.mode === 'replica' ? openStandbyClient : undefined);
   const signal = interruptSignal('the command was interrupted');
-  const { epoch } = await confirmPrimary(
+  const { clusterId: standby, acceptLoss = false, dryRun = false } = flags;
+  const { epoch, loss } = await confirmPrimary(
     context,
     access,
-    { primary, standby: flags.clusterId },
+    { primary, standby, acceptLoss, dryRun },
     signal,
   );
   const cluster_id = primary.toString(16);
-  printResult(
-    flags,
-    { cluster_id, epoch },
-    () => `Cluster ${cluster_id} is the primary, at epoch ${epoch}. Clients may switch to it.\n`,
+  const warning =
+    loss && `${loss}. Restart the clients that move, since their watches may miss events`;
+  const result = dryRun
+    ? `Cluster ${cluster_id} would be recorded as the primary. Nothing was changed.\n`
+    : `Cluster ${cluster_id} is the primary, at epoch ${epoch}. Clients may switch to it.\n`;
+  printResult(flags, { cluster_id, ...(dryRun ? { dry_run: true } : { epoch }), warning }, () =>
+    warning ? `Warning: ${warning}.\n${result}` : result,
   );
 }

@@ -79,15 +79,7 @@ const POLLING: Polling = {
 };
 const EXIT_NOT_READY = 3;
 /** The flags that a confirmation excludes. */
-const OPERATIONS = [
-  'dryRun',
-  'rehearsal',
-  'undo',
-  'acceptLoss',
-  'standbyOnly',
-  'check',
-  'bumpRevision',
-];
+const OPERATIONS = ['rehearsal', 'undo', 'standbyOnly', 'check', 'bumpRevision'];
 const STATUS_HINT =
   'run `etcd-syncer status` to see its state, or repeat this command to follow it';
 
@@ -153,7 +145,7 @@ export function promoteCommand(parent: Command): void {
     .addOption(
       new Option(
         '--confirm-primary <hex>',
-        'only record that this cluster is the primary, and that clients may switch to it',
+        'only record that this cluster is the primary, and that clients may switch to it; an old primary needs --accept-loss',
       )
         .argParser(parseClusterId)
         .conflicts(OPERATIONS),
@@ -162,7 +154,7 @@ export function promoteCommand(parent: Command): void {
       new Option(
         '--confirm-cleanup',
         "after a rehearsal's --undo, confirm that the test's clients have stopped: replica mode forwards writes again, and mirror mode accepts what the test has left",
-      ).conflicts([...OPERATIONS, 'confirmPrimary']),
+      ).conflicts([...OPERATIONS, 'dryRun', 'acceptLoss', 'confirmPrimary']),
     )
     .option(
       '--yes',

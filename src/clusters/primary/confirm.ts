@@ -3,6 +3,7 @@ import type { Context } from '../../config/context.ts';
 import { destinationCluster, sourceCluster } from '../cluster.ts';
 import {
   type ClusterView,
+  decidePrimary,
   otherSide,
   type PairSide,
   type PairView,
@@ -12,50 +13,65 @@ import {
 } from './decide.ts';
 import { readHighestEpoch } from './highest-epoch.ts';
 import type { PairAccess } from './pair-access.ts';
-import { nextEpoch, type PrimaryRecord } from './record.ts';
+import { confirmationCommand, nextEpoch, type PrimaryRecord } from './record.ts';
 
-/** Clients are waiting, and the other cluster may be lost. */
-const OTHER_CLUSTER_MS = 1_000;
+/** Clients are waiting for the promoted cluster, and the old primary may be lost. */
+const OLD_PRIMARY_MS = 1_000;
 
 interface Confirmation {
   readonly primary: PairSide;
   readonly record: PrimaryRecord;
 }
 
+interface ConfirmationRequest {
+  readonly primary: bigint;
+  /** Needed if that cluster is down and no single record names it, or if the primary is new to the pair. */
+  readonly standby: bigint | undefined;
+  readonly acceptLoss: boolean;
+  readonly dryRun: boolean;
+}
+
 /**
- * Writes an open record that names a cluster, on the operator's word.
- *
- * @param ids `standby` is needed if that cluster is down and no single record names it, or if the
- *   primary is new to the pair
+ * Writes an open record that names a cluster, on the operator's word. `loss` is set if the record takes
+ * clients away from later data, which throws DEST_PROMOTED unless the request accepts it.
  */
 export async function confirmPrimary(
   context: Context,
   access: PairAccess,
-  ids: { readonly primary: bigint; readonly standby: bigint | undefined },
+  request: ConfirmationRequest,
   signal: AbortSignal,
-): Promise<PrimaryRecord> {
+): Promise<{ readonly epoch: number; readonly loss: string | undefined }> {
   const found = new AbortController();
   const until = AbortSignal.any([signal, found.signal]);
   const read = async (side: PairSide): Promise<ClusterView> => {
-    if (side === 'source' && !access.hasSource) return unseen(ids.standby);
+    if (side === 'source' && !access.hasSource) return unseen(request.standby);
     try {
       const view = await access.read(side, until);
-      if (view.clusterId === ids.primary) setTimeout(() => found.abort(), OTHER_CLUSTER_MS).unref();
+      if (side === 'destination' && view.clusterId === request.primary)
+        setTimeout(() => found.abort(), OLD_PRIMARY_MS).unref();
       return view;
     } catch (error) {
       signal.throwIfAborted();
       const reason = found.signal.aborted ? 'no response' : errorText(error);
       context.logger.warn({ reason }, `could not read the primary record at the ${side}`);
-      return unseen(ids.standby);
+      return unseen(request.standby);
     }
   };
   const [source, destination] = await Promise.all([read('source'), read('destination')]);
-  const earliest = nextEpoch(Date.now(), await readHighestEpoch(context));
+  const highestEpoch = await readHighestEpoch(context);
   const pair = { source, destination };
-  const { primary, record } = planConfirmation(pair, ids.primary, earliest);
-  if (ids.standby === undefined && pair[primary].records.length === 0)
+  const { primary, record } = planConfirmation(
+    pair,
+    request.primary,
+    nextEpoch(Date.now(), highestEpoch),
+  );
+  if (request.standby === undefined && pair[primary].records.length === 0)
     await refuseStranger(context, primary, record);
-  if ((await access.write(primary, record, signal)).epoch === record.epoch) return record;
+  const loss = findLoss(pair, { primary, record }, highestEpoch);
+  if (loss !== undefined && !request.acceptLoss)
+    throw new SyncerError('DEST_PROMOTED', `${loss}. ${describeAlternatives({ primary, record })}`);
+  const { epoch } = request.dryRun ? record : await access.write(primary, record, signal);
+  if (epoch === record.epoch) return { epoch, loss };
   throw new SyncerError(
     'PROMOTE_UNDER_WAY',
     'the primary record has just changed: see `etcd-syncer status`',
@@ -111,6 +127,45 @@ export function planConfirmation(
     primary,
     record: { primary: clusterId, standby, epoch, cause: 'confirmation', isOpen: true },
   };
+}
+
+/**
+ * Returns why the confirmed cluster would lack writes that clients have made at the other one. Pure.
+ *
+ * @param highestEpoch the highest that the service has read
+ */
+export function findLoss(
+  answers: PairView,
+  { primary: side, record }: Confirmation,
+  highestEpoch: number,
+): string | undefined {
+  const pair = withoutSwitchedSource(answers);
+  const other = otherSide(side);
+  const [name, otherName] = [record.primary, record.standby].map(
+    id => `cluster ${id.toString(16)}`,
+  );
+  const hasReached = (epoch: number): boolean => pair[side].records.some(own => own.epoch >= epoch);
+  if (pair[other].term === undefined) {
+    if (side === 'destination' || highestEpoch === 0 || hasReached(highestEpoch)) return undefined;
+    return `${name} lacks the latest primary record, so ${otherName}, which could not be read, may have later writes`;
+  }
+  const { primary, record: latest } = decidePrimary(pair);
+  if (primary !== other || latest === undefined || standbyState(pair, other)) return undefined;
+  // If a promotion's record is unwritten or lost, the one from before the promotion wins.
+  if (side === 'destination' && (hasReached(latest.epoch) || latest.epoch < highestEpoch))
+    return undefined;
+  return `${otherName} became the primary after ${name}, which lacks the writes made since then`;
+}
+
+function describeAlternatives({ primary: side, record }: Confirmation): string {
+  const [id, otherId] = [record.primary, record.standby].map(each => each.toString(16));
+  const swapped = confirmationCommand({ primary: record.standby, standby: record.primary });
+  const undo = `To take the promotion back and save those writes, run \`etcd-syncer promote --undo --cluster-id=${otherId}\`.`;
+  return [
+    `To let clients use cluster ${otherId}, run ${swapped}.`,
+    ...(side === 'source' ? [undo] : []),
+    `To move clients to cluster ${id} without those writes, add --accept-loss`,
+  ].join(' ');
 }
 
 function onlyPartner(records: readonly PrimaryRecord[], id: bigint): bigint | undefined {

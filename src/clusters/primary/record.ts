@@ -79,6 +79,7 @@ export function decodePrimaryRecord(value: Uint8Array): PrimaryRecord | undefine
 }
 
 export const CLOSED = 'the primary record is closed to clients';
+export const RETURNED = 'the old primary has been confirmed as the primary again';
 /** Begins the warning about a record that could not be read. */
 export const IF_KUBERNETES = 'if this cluster serves Kubernetes, ';
 export const WOULD_CLOSE =
@@ -93,4 +94,9 @@ export function confirmationCommand({ primary, standby }: Roles): string {
 /** Tells the operator how to open a closed record. */
 export function describeClosed(roles: Roles): string {
   return `${CLOSED}, because Kubernetes' API servers may hold revisions or watches of the old primary: stop all of them, run ${confirmationCommand(roles)}, and start them again`;
+}
+
+/** Tells the operator how to get a standby again after confirming the old primary. */
+export function adviseAfterReturn(promotedId: string): string {
+  return `Keep clients away from the promoted cluster, and run \`etcd-syncer promote --undo --cluster-id=${promotedId}\`, which saves its writes and makes it the standby again`;
 }

@@ -10,7 +10,7 @@ import {
   unseen,
 } from './decide.ts';
 import { hasStandbyLog, type KnownPromotion } from './promoted-data.ts';
-import { describeClosed, type PrimaryRecord } from './record.ts';
+import { describeClosed, type PrimaryRecord, RETURNED } from './record.ts';
 
 /* Compares the primary record with what a service is doing. Pure. */
 
@@ -92,11 +92,20 @@ export function hasLost(pair: PairView, remembered: Claim): boolean {
   return decidePrimary(pair, remembered).record === remembered.record;
 }
 
+/** After a promotion: true if the operator has confirmed the old primary, and has yet to undo the promotion. */
+export function isReturn(pair: PairView, highestEpoch = 0): boolean {
+  const { primary, record } = decidePrimary(pair);
+  if (primary !== 'source' || record?.cause !== 'confirmation') return false;
+  // The promoted cluster can only have copied a record from before its promotion.
+  const isCopied = pair.destination.records.some(({ epoch }) => epoch === record.epoch);
+  return record.epoch >= highestEpoch && !isCopied && !standbyState(pair, 'destination');
+}
+
 /** Returns why the record does not lead clients to the primary, and what to do. */
 export function findProblem(
   pair: PairView,
   decision: PrimaryDecision,
-  { primary, isReplica, reversals }: ServiceFacts,
+  { primary, isReplica, reversals, highestEpoch }: ServiceFacts,
   isLost = false,
 ): string | undefined {
   const { conflict, record } = decision;
@@ -116,5 +125,6 @@ export function findProblem(
   if (!record.isOpen) return describeClosed(record);
   // A cluster that has just become a standby has a newer record than the service's status.
   if (primary === decision.primary || standbyState(pair, primary)) return undefined;
+  if (isReturn(pair, highestEpoch)) return RETURNED;
   return `the primary record names cluster ${record.primary.toString(16)}${remedy}`;
 }

@@ -98,7 +98,8 @@ const PROMOTED: State = {
   run: 'waits for a failback, with --after-promote',
   ...promotions('reports that the standby has been promoted'),
   'promote --undo': 'takes the promotion back, with --cluster-id',
-  'promote --confirm-primary': 'records the cluster that it names as the primary',
+  'promote --confirm-primary':
+    'records the promoted cluster as the primary, or with --accept-loss the old primary',
   undo: 'takes writes back at the promoted cluster',
   ...standbyOnly('reports that the standby has been promoted'),
   failback: 'makes the old primary its standby',

@@ -6,6 +6,7 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
 import { unseen } from '../../clusters/primary/decide.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
+import { isReturn } from '../../clusters/primary/review.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -98,9 +99,11 @@ async function findContradiction(
   if (held.status === 'fulfilled' && held.value.heldBy) return findObjection(held.value)?.reason;
   const [source = unseen(promotion.source), header] = old.status === 'fulfilled' ? old.value : [];
   const [destination] = promoted.status === 'fulfilled' ? promoted.value : [];
+  const wasLed = sourceTerm && wasLedSince(sourceTerm, header?.term ?? 0);
   // By itself, the old source's record may be from before the promotion.
-  if (destination === undefined && !(sourceTerm && wasLedSince(sourceTerm, header?.term ?? 0)))
-    return undefined;
+  if (destination === undefined && !wasLed) return undefined;
   const pair = { source, destination: destination ?? unseen(promotion.standby) };
+  // This instance can still undo its promotion then, so it has missed nothing.
+  if (!wasLed && isReturn(pair)) return undefined;
   return findObjection({ kind: 'failback', pair })?.reason;
 }

@@ -126,7 +126,8 @@ const PROMOTED: State = {
   ...promotions(refuse('STANDBY_REMOVED', undefined, [])),
   'promote --undo': 'takes the promotion back, with --cluster-id',
   'promote --confirm-cleanup': 'reports that there is nothing to confirm',
-  'promote --confirm-primary': 'records the cluster that it names as the primary',
+  'promote --confirm-primary':
+    'records the promoted cluster as the primary, or with --accept-loss the old primary',
   undo: 'takes writes back at the promoted cluster',
   release: 'finds nothing to release',
   ...standbyOnly('reports that the standby has been promoted'),

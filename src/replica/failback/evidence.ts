@@ -7,7 +7,8 @@ import { findObjection } from '../../clusters/overwrite/guard.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
-import type { Roles } from '../../clusters/primary/record.ts';
+import { adviseAfterReturn, type Roles } from '../../clusters/primary/record.ts';
+import { isReturn } from '../../clusters/primary/review.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -37,8 +38,13 @@ export async function guardFailback(
   target: FailbackTarget,
   isConfirmed = false,
 ): Promise<void> {
-  const objection = findObjection(await readFailbackEvidence(context, target), isConfirmed);
+  const evidence = await readFailbackEvidence(context, target);
+  const objection = findObjection(evidence, isConfirmed);
   if (objection === undefined) return;
+  if (!evidence.wasLed && isReturn(evidence.pair)) {
+    const advice = adviseAfterReturn(formatId(target.plan.standby.clusterId));
+    throw failbackRefused(`${objection.reason}. ${advice}`);
+  }
   const remedy =
     objection.kind === 'unproven'
       ? 'If no client depends on it, repeat the command with --common-revision=0'

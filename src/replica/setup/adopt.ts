@@ -127,7 +127,7 @@ function reportOfPlan({
   const warnings = contents.revision > source.revision ? [fall] : [];
   if (overruled !== undefined) {
     // Until the seeding, the destination has no leader, so the command cannot read its ID there.
-    const command = `etcd-syncer promote --confirm-primary=${formatId(source.clusterId)} --cluster-id=${formatId(record.cluster.clusterId)}`;
+    const command = `etcd-syncer promote --confirm-primary=${formatId(source.clusterId)} --cluster-id=${formatId(record.cluster.clusterId)} --accept-loss`;
     warnings.push(`${overruled.reason}: move its clients to the source, and run \`${command}\``);
   }
   return { ...reportOf(record), origin, contents: describeContents(contents) ?? 'none', warnings };

@@ -164,7 +164,7 @@ async function inspectOrdinary(
   const objection = findObjection(evidence, request?.force);
   refuse(
     objection &&
-      `${objection.reason}: only if clients use the source instead, run \`etcd-syncer promote --confirm-primary=${formatId(source.clusterId)}\``,
+      `${objection.reason}: only if clients use the source instead, run \`etcd-syncer promote --confirm-primary=${formatId(source.clusterId)} --accept-loss\``,
     ...findDataBlockers(source, destination, request),
   );
   if (working.length < real.length) await throwNotReady();

@@ -1,3 +1,4 @@
+import { RETURNED } from '../../clusters/primary/record.ts';
 import { isRehearsalOpen } from './fields/rehearsal-status.ts';
 import type { Status } from './status.ts';
 import { hasOutcome } from './text/failback-text.ts';
@@ -39,6 +40,11 @@ export function situationOf(status: Status): Situation {
   if (phase === 'standby' && ha?.promoting) return 'changing';
   if (phase === 'standby') return ha?.writer === undefined ? 'unconnected' : 'passive';
   return source.cluster_id === '0' && replicated_at === undefined ? 'unconnected' : 'following';
+}
+
+/** True if the destination is still promoted, but the operator has sent clients back to the source. */
+export function hasReturned({ primary_record }: Status): boolean {
+  return primary_record?.problem === RETURNED;
 }
 
 export function isUndoing({ undo }: Status): boolean {

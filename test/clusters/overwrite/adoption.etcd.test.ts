@@ -48,7 +48,7 @@ async function setUp() {
   };
   const failOver = () => pair.succeed(instance, 'promote', '--accept-loss');
   const confirmPrimary = (side: keyof typeof ids) =>
-    pair.succeed(instance, 'promote', `--confirm-primary=${ids[side]}`);
+    pair.succeed(instance, 'promote', `--confirm-primary=${ids[side]}`, '--accept-loss');
   return { pair, instance, ids, context, adopt, replicate, failOver, confirmPrimary };
 }
 

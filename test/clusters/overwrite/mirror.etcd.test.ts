@@ -132,7 +132,11 @@ describe('the guard in mirror mode', () => {
     await using mirror = await startPair();
     const { config } = await promote(mirror, ['promote', '--accept-loss']);
     const sourceId = await config.dataDir.clusterId();
-    await mirror.command(['promote', `--confirm-primary=${sourceId?.toString(16)}`]);
+    await mirror.command([
+      'promote',
+      `--confirm-primary=${sourceId?.toString(16)}`,
+      '--accept-loss',
+    ]);
     expect(await mirror.command(['failback', '--dry-run'], 3)).toContain('the primary again');
   });
 

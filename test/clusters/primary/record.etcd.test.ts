@@ -166,6 +166,43 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
     },
   );
 
+  longTest('a return to the old primary needs --accept-loss, and ends with an undo', async () => {
+    await using pair = await replicating(flag);
+    const { source, standby, syncer, command, decide, standbyId } = pair;
+    const sourceId = (await viewOf(source)).clusterId.toString(16);
+    const confirm = ['promote', `--confirm-primary=${sourceId}`, `--cluster-id=${standbyId}`];
+    await command(FAILOVER);
+    await run(standby, 'put precious 1');
+    await runSuggestion(await command(confirm, 3));
+    expect(await command([...confirm, '--accept-loss', '--dry-run'])).toContain('lacks the writes');
+    expect(await decide()).toMatchObject({ primary: 'destination' });
+
+    await command([...confirm, '--accept-loss']);
+    await run(source, 'put later 1');
+    await syncer.kill();
+    syncer.start();
+    await syncer.until(({ verdict }) => verdict?.text.includes(' confirmed as ') === true);
+    const { verdict, overview } = await syncer.status();
+    expect(overview?.primary.cluster).toBe('source');
+    expect(verdict?.action).toContain(`promote --undo --cluster-id=${standbyId}`);
+    expect(await command([...UNDO, `--cluster-id=${standbyId}`])).toMatch(/Saved 1/);
+    await syncer.caughtUp();
+    await command(['check']);
+  });
+
+  longTest('clients can return to the old primary if the promoted cluster is lost', async () => {
+    await using pair = await replicating(flag);
+    const { source, standby, syncer, command, standbyId } = pair;
+    const sourceId = (await viewOf(source)).clusterId.toString(16);
+    const confirm = ['promote', `--confirm-primary=${sourceId}`, `--cluster-id=${standbyId}`];
+    await command(FAILOVER);
+    await syncer.until(({ primary_record }) => primary_record?.cause === 'promotion');
+    await standby.members[0]?.stop('SIGKILL');
+    expect(await command(confirm, 3)).toContain('may have later writes');
+    await command([...confirm, '--accept-loss']);
+    await syncer.until(({ verdict }) => verdict?.text.includes(' confirmed as ') === true);
+  });
+
   for (const extra of [[], ['--standby-only']])
     longTest(
       `an unsafe failover ${extra} of Kubernetes stays closed until it is confirmed`,

@@ -1,8 +1,9 @@
 import { expect, test } from 'vitest';
-import { planConfirmation } from '../../../src/clusters/primary/confirm.ts';
+import { findLoss, planConfirmation } from '../../../src/clusters/primary/confirm.ts';
 import { type ClusterView, decidePrimary, unseen } from '../../../src/clusters/primary/decide.ts';
 import {
   findProblem,
+  isReturn,
   planRepair,
   type ServiceFacts,
 } from '../../../src/clusters/primary/review.ts';
@@ -69,4 +70,33 @@ test('a confirmation needs only its own cluster, if that tells the pair', () => 
   expect(confirm(at(B, names(B, A, 5), names(B, C, 5)))).toThrow('--cluster-id');
   expect(confirm(at(B, follows(A)))).toThrow('promote it first');
   expect(confirm(at(C))).toThrow('responds neither');
+});
+
+const up = (...facts: Parameters<typeof at>): ClusterView => ({ ...at(...facts), term: 2 });
+const RETURN = names(A, B, 6, { cause: 'confirmation' });
+
+// biome-ignore format: a table
+test.each<[string, bigint, ClusterView, ClusterView, number, boolean]>([
+  ['the old primary', A, up(A), up(B, names(B, A, 5)), 0, true],
+  ['the old primary, against a closed record', A, up(A), up(B, names(B, A, 5, { isOpen: false })), 5, true],
+  ['the old primary, while the new one is silent', A, up(A, names(A, B, 4)), unseen(B), 5, true],
+  ['the promoted cluster, after a return', B, up(A, RETURN), up(B, names(B, A, 5)), 6, true],
+  ['the old primary, a second time', A, up(A, RETURN), up(B, names(B, A, 5)), 6, false],
+  ['a closed record', B, unseen(A), up(B, names(B, A, 5, { isOpen: false })), 5, false],
+  ['one side of a conflict', A, up(A, names(A, B, 5)), up(B, names(B, A, 5)), 5, false],
+  ['a primary whose standby is lost', A, up(A, names(A, B, 5)), unseen(B), 5, false],
+  ['the same, without any promotion', A, up(A), unseen(B), 0, false],
+  ['the primary, after an undo that wrote no record', A, up(A), up(B, follows(A), names(B, A, 5)), 5, false],
+  ['a promoted cluster that has lost its record', B, up(A, names(A, B, 4)), up(B), 5, false],
+  ['a cluster that was promoted by hand', B, up(A, names(A, B, 4)), up(B, names(A, B, 4)), 4, false],
+])('whether writes are lost by confirming %s', (_, id, source, destination, highestEpoch, isLoss) => {
+  const pair = { source, destination };
+  expect(findLoss(pair, planConfirmation(pair, id, 1), highestEpoch) !== undefined).toBe(isLoss);
+});
+
+test('a confirmation from before the promotion is no return to the old primary', () => {
+  const source = at(A, RETURN);
+  expect(isReturn({ source, destination: unseen(B) }, 6)).toBe(true);
+  expect(isReturn({ source, destination: unseen(B) }, 7)).toBe(false);
+  expect(isReturn({ source, destination: at(B, RETURN) })).toBe(false);
 });

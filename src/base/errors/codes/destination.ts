@@ -147,7 +147,7 @@ export const DESTINATION_ERRORS = {
     effect: 'stops',
     effectText:
       'the command exits with code 3. `run --after-promote` stays up and watches the old primary',
-    appliesTo: APPLIES.mirror,
+    appliesTo: APPLIES.always,
   },
   FAILBACK_UNSAVED_WRITES: {
     what: 'A client wrote to the old primary after `failback` had saved its data, or to the standby after `promote --undo` had, so etcd-syncer does not overwrite it.',

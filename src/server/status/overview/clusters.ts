@@ -1,7 +1,7 @@
 import type { ListedMember, MemberList } from '../fields/member-list.ts';
 import { OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
 import { configurationIn, hasLearner, hasLostSource } from '../figures.ts';
-import type { Situation } from '../situation.ts';
+import { hasReturned, type Situation } from '../situation.ts';
 import type { Status } from '../status.ts';
 import type { ClusterOverview, ClusterSide, MemberOverview } from './types.ts';
 
@@ -18,6 +18,7 @@ const ROLES: Readonly<Record<Situation, readonly [source: Role, destination: Rol
   superseded: ['unknown', 'unknown'],
   unconnected: ['unknown', 'unknown'],
 };
+const RETURNED_ROLES = ['primary', 'old primary'] as const;
 const NOT_RESPONDING = 'not responding';
 const NAMES_SHOWN = 3;
 /** Without it, a standby in replica mode would seem to have no leader. */
@@ -30,7 +31,7 @@ export function describeClusters(
 ): Readonly<Record<ClusterSide, ClusterOverview>> {
   const source = listOf(status.member_lists?.source, status.source.cluster_id);
   const destination = listOf(status.member_lists?.destination, status.destination.cluster_id);
-  const [sourceRole, destinationRole] = ROLES[situation];
+  const [sourceRole, destinationRole] = hasReturned(status) ? RETURNED_ROLES : ROLES[situation];
   const sourceMembers = membersOfSource(status, situation, source);
   const destinationMembers = membersOfDestination(status, destination);
   const isZooKeeper = configurationIn(status) === 'zookeeper';

@@ -4,7 +4,7 @@ import { outcomeOf } from '../../promotion/outcome.ts';
 import { findOldSourceProblem } from '../fields/old-source-status.ts';
 import { configurationIn, hasLostSource, isBacklogKnown, isLagKnown } from '../figures.ts';
 import { fallbackPaths } from '../paths.ts';
-import { askActive, isUndoing, type Situation, situationOf } from '../situation.ts';
+import { askActive, hasReturned, isUndoing, type Situation, situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
 import { LAG_WARNING_SECONDS } from '../verdict/conditions.ts';
 import { describeClusters, leadsStandby } from './clusters.ts';
@@ -63,6 +63,10 @@ function findPrimary(
   nowMs: number,
 ): Overview['primary'] {
   const [source, destination] = [clusters.source.name, clusters.destination.name];
+  if (hasReturned(status)) {
+    const detail = `Clients should write there, although ${destination} was promoted.`;
+    return { cluster: 'source', state: 'warning', text: source, detail };
+  }
   switch (situation) {
     case 'unconnected': {
       const { failover } = status;
@@ -130,8 +134,10 @@ function describeData(
   if (situation === 'superseded') return unknown('This process no longer follows the pair.');
   if (situation === 'passive' || (situation === 'changing' && status.ha?.promoting))
     return unknown(askActive(status));
-  if (situation === 'promoted')
-    return { state: 'warning', text: 'There is no standby', detail: describeInherited(status) };
+  if (situation === 'promoted') {
+    const detail = hasReturned(status) ? '' : describeInherited(status);
+    return { state: 'warning', text: 'There is no standby', detail };
+  }
   if (status.failover?.answer === 'no' && status.failover.code === 'STANDBY_INDEPENDENT')
     return {
       state: 'bad',

@@ -15,6 +15,7 @@ import { PairPoller } from '../../../clusters/primary/pair-poller.ts';
 import {
   findProblem,
   hasLost,
+  isReturn,
   planRepair,
   type ServiceFacts,
 } from '../../../clusters/primary/review.ts';
@@ -79,7 +80,9 @@ export class PrimaryWatch {
       facts.primary === 'destination'
         ? await this.#service.readPromotion?.(config.dataDir)
         : undefined;
-    const pair = withoutSwitchedSource(await this.#read(access, known, facts, signal));
+    const pair = withoutSwitchedSource(
+      await this.#read(access, known, { ...facts, highestEpoch }, signal),
+    );
     if (stageOf(this.#service.status()) !== this.#stage) return;
     if (this.#remembered?.reversals !== facts.reversals) this.#remembered = undefined;
     const before = this.#remembered;
@@ -102,7 +105,7 @@ export class PrimaryWatch {
         return this.#publish(decision, problem);
       }
     }
-    this.#publish(decision, findProblem(pair, decision, facts, isLost));
+    this.#publish(decision, findProblem(pair, decision, { ...facts, highestEpoch }, isLost));
     await raiseHighestEpoch(this.#context, this.#status?.epoch ?? 0);
   }
 
@@ -127,7 +130,16 @@ export class PrimaryWatch {
       // The standby is a copy, and a login there would be forwarded to the source.
       return { ...known, source: await readSource() };
     }
-    const pair = { ...known, destination: await access.read('destination', signal) };
+    let pair: PairView;
+    try {
+      pair = { ...known, destination: await access.read('destination', signal) };
+    } catch (error) {
+      if (facts.primary === 'source') throw error;
+      // The loss of the promoted cluster is a reason to return to the old primary.
+      pair = { ...known, source: await readSource() };
+      if (isReturn(pair, facts.highestEpoch)) return pair;
+      throw error;
+    }
     if (facts.primary === 'destination') {
       // A lost source would delay the first result.
       if (this.#status === undefined && decidePrimary(pair).primary === 'destination') return pair;

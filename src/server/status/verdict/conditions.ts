@@ -33,6 +33,7 @@ import {
   isConnected,
   isSilent,
 } from '../figures.ts';
+import { hasReturned } from '../situation.ts';
 import type { Condition, ConditionName, Status } from '../status.ts';
 import { recentRollback } from './switchover-verdict.ts';
 
@@ -344,6 +345,7 @@ function checkTakeover({ ha }: Status): ReturnType<Check> {
 }
 
 function checkOldSource(status: Status, nowMs: number): ReturnType<Check> {
+  if (hasReturned(status)) return [];
   const { old_source } = status;
   if (old_source === undefined) return [unknown('the old primary has not been checked yet')];
   const evidence = `the old primary ${describeOldSource(old_source)}`;

@@ -14,7 +14,9 @@ export function failoverOf(status: Status, ofMode: FailoverStatus): FailoverStat
   const situation = situationOf(status);
   if (situation === 'promoted')
     return blockedBy({ message: 'the primary has no standby to fail over to' });
-  if (status.outdated !== undefined && ofMode.answer === 'no') return ofMode;
+  if (status.outdated !== undefined && ofMode.answer === 'no')
+    // That code's own message refers a command's user to the status.
+    return ofMode.code === 'STANDBY_REMOVED' ? { ...ofMode, reason: status.outdated } : ofMode;
   if (situation === 'superseded') return undecided('ask the process that replicates now');
   if (phase === 'promoting') {
     const message = promotion?.rehearsal

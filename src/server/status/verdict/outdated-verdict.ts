@@ -1,7 +1,7 @@
 import { type Assessment, capitalize } from '../fields/assessment.ts';
 
 export const OUTDATED_ACTION =
-  'Start the instance that was active last. If it is lost, restart this one with an empty --data-dir';
+  'Start the instance that was active last. If it is lost, restart this one with a new, empty --data-dir, and keep the present one, which may hold saved writes';
 
 /** Suggests no command and no move of clients, since this instance does not know the pair's state. */
 export function assessOutdated(reason: string): Assessment {

@@ -1,5 +1,6 @@
 import { actionOf, ERROR_CODES } from '../../../base/errors/error-codes.ts';
 import { formatSeconds } from '../../../base/util/units.ts';
+import { adviseAfterReturn, RETURNED } from '../../../clusters/primary/record.ts';
 import { describeStep, describeStepProgress } from '../../promotion/types.ts';
 import { type Assessment, capitalize } from '../fields/assessment.ts';
 import { standbyMemberName } from '../fields/member-list.ts';
@@ -12,7 +13,7 @@ import {
 import { describeUndoStep, rehearsalProtection } from '../fields/rehearsal-status.ts';
 import type { FailbackStatus } from '../fields/switchover-status.ts';
 import { configurationIn } from '../figures.ts';
-import { isUndoing } from '../situation.ts';
+import { hasReturned, isUndoing } from '../situation.ts';
 import type { Status } from '../status.ts';
 import { describeFailbackStep } from '../text/failback-text.ts';
 import { ROLLBACK_SUSPENDED } from '../text/switchover-text.ts';
@@ -150,6 +151,7 @@ export function assessUndo(status: Status, nowMs: number): Assessment | undefine
 
 /** Returns undefined if there is nothing to add to the news of the promotion. */
 export function assessOldSource(status: Status, nowMs: number): Assessment | undefined {
+  if (hasReturned(status)) return assessReturn(status);
   const { old_source } = status;
   if (old_source === undefined) return undefined;
   if (old_source.state === 'standby') return FAILED_BACK;
@@ -173,6 +175,17 @@ export function assessOldSource(status: Status, nowMs: number): Assessment | und
     action: isLost
       ? `${SWITCH_CLIENTS} ${nextStep(status)}`
       : actionOf(problem.code, configurationIn(status)),
+  };
+}
+
+function assessReturn({ member_lists, destination }: Status): Assessment {
+  const promotedId = member_lists?.destination.cluster_id ?? destination.cluster_id;
+  return {
+    kind: 'returned',
+    state: 'bad',
+    text: `${capitalize(RETURNED)}, and has no standby`,
+    detail: 'It lacks what clients wrote to the promoted cluster.',
+    action: `${adviseAfterReturn(promotedId ?? 'CLUSTER_ID')}. If that cluster is lost, see docs/reference/primary-record.md#return-to-the-old-primary.`,
   };
 }
 
