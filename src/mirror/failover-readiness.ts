@@ -39,6 +39,8 @@ interface ReadinessHost {
   readonly idleRole: () => string | undefined;
   /** Why a request for a failover would not be admitted. */
   readonly refusal: () => SyncerError | undefined;
+  /** Why a rehearsing standby cannot be read, with the remedy. */
+  readonly rehearsalBlocker: () => SyncerError | undefined;
 }
 
 /** Runs a failover's checks in the background, so that /status can say whether one would work. */
@@ -142,7 +144,7 @@ export class FailoverReadiness {
         : answerTo(blocker);
     }
     const { value, error } = this.#poll.result ?? {};
-    if (error !== undefined) return blockedBy(error);
+    if (error !== undefined) return blockedBy(this.#host.rehearsalBlocker() ?? error);
     // What was read from the standby explains a failing write better, if it found a blocker.
     if (pipeline && value?.answer !== 'no')
       return answerTo(findFailoverBlocker(sampleCopy(pipeline)));

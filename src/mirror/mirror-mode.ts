@@ -76,6 +76,7 @@ export class MirrorMode implements Mode {
     this.#failover = new FailoverReadiness(context, {
       pipeline: () => this.#instance.pipeline,
       idleRole: () => this.#idleRole,
+      rehearsalBlocker: () => this.#instance.rehearsal.blocker,
       refusal: () => {
         const admission = this.#admit({ acceptLoss: true });
         return admission instanceof SyncerError ? admission : undefined;
