@@ -1,3 +1,4 @@
+import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type RequestOptions, request } from 'node:https';
@@ -195,6 +196,12 @@ describe('https', () => {
     const first = connect({ host: '127.0.0.1', port: Number(port), ca: pem });
     const [session] = (await once(first, 'session')) as [Buffer];
     first.destroy();
+    // Only some releases of Node.js call such a session authorized. This makes all of them do so.
+    const authorize = (message: unknown): void => {
+      (message as { socket: TLSSocket }).socket.authorized = true;
+    };
+    subscribe('http.server.request.start', authorize);
+    onTestFinished(() => void unsubscribe('http.server.request.start', authorize));
     // Node.js passes `session` to TLS, although its types do not declare the option.
     const options = { method: 'POST', ca: pem, session, agent: false } as const;
     const again = request(`${url}/change`, options as RequestOptions);

@@ -79,8 +79,8 @@ export function authenticateAdmin(request: IncomingMessage, access: AdminCredent
 }
 
 /**
- * `authorized` alone is not enough: Node.js also sets it for a resumed TLS 1.3 session that has no
- * certificate.
+ * `authorized` alone is not enough: older releases of Node.js also set it for a resumed TLS 1.3
+ * session that has no certificate.
  */
 function hasTrustedCertificate({ socket }: IncomingMessage): boolean {
   return (
