@@ -33,6 +33,20 @@ describe('the verdict', () => {
     expect(state).toBe('good');
   });
 
+  test.each([
+    [3, 'restored from a backup'],
+    [52, 'Check the firewall'],
+    [60, 'Check the firewall'],
+  ])('advises on a silent primary at revision %i, with 52 replicated', (revision, advice) => {
+    const { action } = verdictOf({
+      ...healthy,
+      source: { ...healthy.source, silent_seconds: 60 },
+      positions: { ...healthy.positions, source_revision: 52 },
+      source_serving: { revision, members: [] },
+    });
+    expect(action).toContain(advice);
+  });
+
   test('does not count the whole log as pending after a restart without the source', () => {
     const detailWith = (confirmed: number) =>
       verdictOf({

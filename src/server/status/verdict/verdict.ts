@@ -11,7 +11,6 @@ import {
   formatEntries,
   formatSeconds,
 } from '../../../base/util/units.ts';
-import { describeLead } from '../../promotion/source-revision.ts';
 import { type Assessment, capitalize, type Verdict } from '../fields/assessment.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
 import type { TakeoverBlocker } from '../fields/ha-status.ts';
@@ -19,7 +18,7 @@ import { standbyMemberName } from '../fields/member-list.ts';
 import type { Phase } from '../fields/phase.ts';
 import { describeBytes, describeCount } from '../fields/phase.ts';
 import { isRehearsalOpen } from '../fields/rehearsal-status.ts';
-import { configurationIn, isConnected, isSilent, replicatedRevision } from '../figures.ts';
+import { configurationIn, isConnected } from '../figures.ts';
 import { describeStall } from '../progress/stall.ts';
 import type { SnapshotProgress, Status } from '../status.ts';
 import { hasOutcome } from '../text/failback-text.ts';
@@ -34,6 +33,7 @@ import {
   assessRehearsal,
   assessUndo,
 } from './promotion-verdict.ts';
+import { FAILOVER_HINT, type Fault, sourceFault } from './source-fault.ts';
 import { assessSwitchover } from './switchover-verdict.ts';
 
 /*
@@ -57,19 +57,6 @@ const CAUSE_WINDOW_MS = 15_000;
 export const RETRIED_WITHIN_MS = 5_000;
 
 type Side = NonNullable<Verdict['side']>;
-
-/**
- * The advice includes --endpoints because etcdctl would otherwise query the local cluster, which is
- * usually the standby.
- */
-const CHECK_ETCD = 'Check the primary: `etcdctl --endpoints=SOURCE endpoint status --cluster`.';
-const CHECK_ZOOKEEPER =
-  "Send `srvr` to each ZooKeeper server's client port to see whether it is running and which one is the leader.";
-const CHECK_PEER_PORTS =
-  "Check the firewall between etcd-syncer and the primary's peer ports, which `etcd-syncer preflight` tests. Replication resumes automatically.";
-const KEEP_PRIMARY = 'Keep the clients at the primary: a failover would lose their latest writes.';
-const FAILOVER_HINT =
-  'To see the plan of a failover without starting it, run `etcd-syncer promote --accept-loss --dry-run`.';
 
 /**
  * Turns status samples into a verdict: what is wrong, since when, and what to do. Call `verdictOf`
@@ -263,8 +250,6 @@ function assessIndependent(
   };
 }
 
-type Fault = Omit<Assessment, 'state' | 'detail'>;
-
 /** Finds the most specific reason why changes are not reaching the destination. */
 function findFault(status: Status): Fault | undefined {
   const { stall, destination, log_full: isFull = false } = status;
@@ -316,32 +301,6 @@ function differenceFault({ replica }: Status): Fault | undefined {
     code,
     action: actionOf(code, 'replica'),
   };
-}
-
-function sourceFault(status: Status): Fault | undefined {
-  if (status.source_serving !== undefined) {
-    const lead = describeLead(status.source_serving.revision, replicatedRevision(status));
-    const text = `The primary still serves clients and is ${lead}, but no entries arrive from its peer ports`;
-    return {
-      kind: 'peer ports',
-      side: 'source',
-      text,
-      action: CHECK_PEER_PORTS,
-      hint: KEEP_PRIMARY,
-    };
-  }
-  const configuration = configurationIn(status);
-  const action = configuration === 'zookeeper' ? CHECK_ZOOKEEPER : CHECK_ETCD;
-  const advice = { side: 'source', action, hint: FAILOVER_HINT } as const;
-  if (!isConnected(status)) {
-    const text = 'No primary member is responding: new entries are not arriving';
-    return { kind: 'no stream', text, ...advice };
-  }
-  if (!isSilent(status)) return undefined;
-  const seconds = status.source.silent_seconds;
-  const subject = configuration === 'watch' ? 'The primary' : "The primary's leader";
-  const text = `${subject} has been silent for ${formatSeconds(seconds)}: new entries are not arriving`;
-  return { kind: 'silent', seconds, text, ...advice };
 }
 
 function logFullFault(cause: string, configuration: Configuration): Fault {

@@ -1,0 +1,60 @@
+import { formatSeconds } from '../../../base/util/units.ts';
+import { describeLead } from '../../promotion/source-revision.ts';
+import type { Assessment } from '../fields/assessment.ts';
+import { configurationIn, isConnected, isSilent, replicatedRevision } from '../figures.ts';
+import type { Status } from '../status.ts';
+
+/* Explains why no entries arrive from the source. Pure. */
+
+export type Fault = Omit<Assessment, 'state' | 'detail'>;
+
+/**
+ * The advice includes --endpoints because etcdctl would otherwise query the local cluster, which is
+ * usually the standby.
+ */
+const CHECK_ETCD = 'Check the primary: `etcdctl --endpoints=SOURCE endpoint status --cluster`.';
+const CHECK_ZOOKEEPER =
+  "Send `srvr` to each ZooKeeper server's client port to see whether it is running and which one is the leader.";
+const CHECK_PEER_PORTS =
+  "Check the firewall between etcd-syncer and the primary's peer ports, which `etcd-syncer preflight` tests. Replication resumes automatically.";
+const KEEP_PRIMARY = 'Keep the clients at the primary: a failover would lose their latest writes.';
+const CHECK_RESTORE =
+  'Find out whether it was restored from a backup. If so, the standby has newer data: stop the clients, and follow `etcd-syncer explain SOURCE_HISTORY_DIVERGED`.';
+export const FAILOVER_HINT =
+  'To see the plan of a failover without starting it, run `etcd-syncer promote --accept-loss --dry-run`.';
+
+export function sourceFault(status: Status): Fault | undefined {
+  if (status.source_serving !== undefined)
+    return servingFault(status.source_serving.revision, replicatedRevision(status));
+  const configuration = configurationIn(status);
+  const action = configuration === 'zookeeper' ? CHECK_ZOOKEEPER : CHECK_ETCD;
+  const advice = { side: 'source', action, hint: FAILOVER_HINT } as const;
+  if (!isConnected(status)) {
+    const text = 'No primary member is responding: new entries are not arriving';
+    return { kind: 'no stream', text, ...advice };
+  }
+  if (!isSilent(status)) return undefined;
+  const seconds = status.source.silent_seconds;
+  const subject = configuration === 'watch' ? 'The primary' : "The primary's leader";
+  const text = `${subject} has been silent for ${formatSeconds(seconds)}: new entries are not arriving`;
+  return { kind: 'silent', seconds, text, ...advice };
+}
+
+/** Only the learner can prove a restore, which takes up to half a minute and needs the peer ports. */
+function servingFault(revision: number, replicated: number): Fault {
+  if (revision < replicated) {
+    return {
+      kind: 'lower revision',
+      side: 'source',
+      text: `The primary is at revision ${revision}, below the ${replicated} that has been replicated, and no entries arrive`,
+      action: CHECK_RESTORE,
+    };
+  }
+  return {
+    kind: 'peer ports',
+    side: 'source',
+    text: `The primary still serves clients and is ${describeLead(revision, replicated)}, but no entries arrive from its peer ports`,
+    action: CHECK_PEER_PORTS,
+    hint: KEEP_PRIMARY,
+  };
+}
