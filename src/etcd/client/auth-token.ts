@@ -77,7 +77,8 @@ export class AuthToken {
       // Auth has been enabled since the server reported it as disabled. Without a token, the server
       // takes the user name from the client certificate, if there is one.
       isEtcdError(error, 'user name is empty') ||
-      (token === '' && isEtcdError(error, 'permission denied'))
+      (token === '' &&
+        (isEtcdError(error, 'permission denied') || isEtcdError(error, 'user name not found')))
     );
   }
 
