@@ -1,3 +1,4 @@
+import { SyncerError } from '../base/errors/errors.ts';
 import type { Member } from '../base/model/changes.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import { hostsOf } from '../config/hosts.ts';
@@ -51,6 +52,18 @@ export function chooseEndpoints(
   }
   const note = `Warning: no member advertises ${named.join()}. If you will switch that address to the standby, name one that stays with this cluster, or a failback will not work.`;
   return { endpoints: named, note };
+}
+
+/** etcd 3.5 also answers gRPC at its peer port, so a successful request does not rule one out. */
+export function refusePeerUrls(side: Side, named: readonly string[], { members }: Reach): void {
+  for (const url of named.map(urlOf)) {
+    const member = members.find(({ peerUrls }) => hasUrl(peerUrls, url));
+    if (member === undefined || isNamed(member, [url])) continue;
+    const advice =
+      member.clientUrls.length > 0 ? `: that member advertises ${member.clientUrls.join()}` : '';
+    const text = `${url} is a peer URL, but --${side}-endpoints takes client URLs${advice}`;
+    throw new SyncerError('CONFIG_INVALID', text);
+  }
 }
 
 /** Members advertise a gateway's address to keep clients that discover them from bypassing it. */

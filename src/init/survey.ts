@@ -27,7 +27,7 @@ import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
 import { identifyEnsemble } from '../sources/zookeeper/open-zookeeper.ts';
 import { zookeeperPreflight } from '../sources/zookeeper/preflight.ts';
-import { urlsBehind } from './endpoints.ts';
+import { refusePeerUrls, urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination, Source } from './facts.ts';
 import { GATEWAY_USER } from './gateway-steps.ts';
 import { MissingInput, missingPki, missingUser, SIDE_NAMES } from './request.ts';
@@ -37,6 +37,7 @@ import { MissingInput, missingPki, missingUser, SIDE_NAMES } from './request.ts'
 export async function surveySource(context: Context): Promise<Source> {
   const cluster = await withClient('source', context, async client => {
     const found = await surveyCluster(client, context.config);
+    refusePeerUrls('source', context.config.sourceEndpoints, found);
     if (found.isStandby) return found;
     const [usage, writeRate] = await Promise.all([
       readUsage(client, context),
@@ -105,6 +106,7 @@ export async function surveyEnsemble(context: Context): Promise<bigint> {
 export function surveyDestination(context: Context, sourceId: bigint): Promise<Destination> {
   return withClient('dest', context, async client => {
     const cluster = await surveyCluster(client, context.config);
+    refusePeerUrls('dest', context.config.destEndpoints, cluster);
     if (cluster.isStandby) return cluster;
     const config = { ...context.config, onNonempty: 'refuse', afterPromote: true } as const;
     const { code, text } = await checkDestinationContents(config, client, sourceId);
@@ -190,6 +192,9 @@ async function withClient<T>(
 }
 
 function likelyMistake(side: Side, config: Config, code: ErrorCode): string | undefined {
+  if (code === 'CONFIG_INVALID') return undefined;
+  if (side === 'source' && config.sourceEndpoints.some(url => /:(2181|2888)\/?$/.test(url)))
+    return 'if that is ZooKeeper, add --source=zookeeper, and name its quorum ports (usually 2888) in --source-endpoints, or its client ports (usually 2181) in --source-client-endpoints';
   if (config[`${side}Endpoints`].some(url => /:2380\/?$/.test(url)))
     return `2380 is usually a peer port, but --${side}-endpoints takes client URLs (2379 by default)`;
   if (code === 'DEST_PERMISSION')

@@ -15,9 +15,13 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { parse } from 'yaml';
+import { createLogger } from '../../src/base/logger.ts';
 import { loadTlsFiles } from '../../src/base/tls/tls-files.ts';
 import { serverCertificate } from '../../src/base/tls/tls-probe.ts';
+import { destinationCluster } from '../../src/clusters/cluster.ts';
+import { loadConfig } from '../../src/config/load.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
+import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
 import { clientFlags, createKubeadmFolder, memberTls } from '../kit/etcd-pki.ts';
@@ -424,6 +428,38 @@ longTest('a peer port and swapped folders are named as the likely mistake', asyn
     `--dest-endpoints=${dest.endpoints}`,
   ];
   expect((await exec(['init', ...peer])).output).toContain('2380 is usually a peer port');
+});
+
+longTest('a peer port that answers is refused, and a closed quorum port is explained', async () => {
+  const {
+    exec,
+    dest,
+    endpoints: [source = '', standby = ''],
+    dir,
+  } = await setUp({ release: await binariesFor('3.5') });
+  const { members } = JSON.parse(await dest.etcdctl(['member', 'list', '-w', 'json']));
+  const peer = await exec(['init', source, `--dest-endpoints=${members[0].peerURLs}`]);
+  expect(peer.output).toContain(`takes client URLs: that member advertises ${dest.endpoints}`);
+  const closed = `--source-endpoints=127.0.0.1:${await freePort()}`;
+  const follower = await exec(['init', '--source=zookeeper', closed, standby]);
+  expect(follower.output).toContain('lists every server');
+  expect(readdirSync(dir)).toEqual([]);
+});
+
+longTest("a client with init's certificate logs in once the standby gets auth", async () => {
+  const site = await setUp({ hasPki: true, release: await binariesFor('3.5') });
+  await site.init(...PKI, '--issue-certificates', '--mode=mirror');
+  const connect = (login = {}) => {
+    const config = loadConfig({ config: join(site.dir, 'etcd-syncer.yaml'), ...login }, {});
+    const logger = createLogger({ level: 'silent', format: 'json' });
+    return destinationCluster({ config, logger, environment: {} }).connect();
+  };
+  using anonymous = await connect();
+  using client = await connect({ destUser: `root:${PASSWORD}` });
+  const { leader } = await client.status();
+  await enableAuth(site.dest);
+  await expect(anonymous.status()).rejects.toThrow('user name not found');
+  expect(await client.status()).toMatchObject({ leader });
 });
 
 longTest("replaces a load balancer's address with the source's own", async () => {

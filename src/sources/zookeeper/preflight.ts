@@ -17,6 +17,8 @@ import { type Scope, scopeOf } from './scope.ts';
 import { endpointOf, wrongPortError } from './wrong-port.ts';
 
 const CHECK_NAME = 'source';
+const ONLY_THE_LEADER =
+  'only the leader listens on its quorum port, so make sure that --source-endpoints lists every server, and that they have a leader';
 const NEEDS_CLIENT_PORT =
   'reading nodes needs --source-client-endpoints; `run` warns after its first snapshot';
 
@@ -90,7 +92,9 @@ async function noLeaderError(found: readonly PortIdentity[]): Promise<SyncerErro
   );
   const { code = 'SOURCE_UNREACHABLE' } =
     errors.find(error => error.code !== 'SOURCE_UNREACHABLE') ?? {};
-  return new SyncerError(code, errors.map(({ message }) => message).join('; '));
+  const text = errors.map(({ message }) => message).join('; ');
+  const mayLackLeader = code === 'SOURCE_UNREACHABLE' && text.includes('ECONNREFUSED');
+  return new SyncerError(code, mayLackLeader ? `${text}; ${ONLY_THE_LEADER}` : text);
 }
 
 async function notALeaderError(address: Address, cause: SyncerError): Promise<SyncerError> {
