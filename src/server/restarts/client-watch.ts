@@ -17,8 +17,10 @@ import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { countKeys } from '../../etcd/client/prefix.ts';
 import { type Evidence, evidenceFile } from '../../storage/data-dir/evidence-file.ts';
 import { failoverWith } from '../promotion/options.ts';
+import { readStoredRevision } from '../promotion/stored-revision.ts';
 import { effectOfSkip, type SkipStatus } from '../status/fields/skip-status.ts';
 import { replicatedRevision } from '../status/figures.ts';
+import { Poll } from '../status/probes/poll.ts';
 import { situationOf } from '../status/situation.ts';
 import { isReversedIn, type Status } from '../status/status.ts';
 import { type Known, outageMsOf, predictMargin, predictRestarts, revisionGapOf } from './facts.ts';
@@ -30,6 +32,7 @@ import type { Restart } from './types.ts';
 /** While the source is up, the cost of a skip is given for an outage of this length. */
 const LONG_OUTAGE_MS = 3_600_000;
 const TICK_MS = 1_000;
+const STORED_REVISION_MS = 2_000;
 const FIRST_INTERVAL_MS = 10_000;
 /** Below the five minutes after which an unused token expires, since a login is a raft entry. */
 const LAST_INTERVAL_MS = 240_000;
@@ -116,6 +119,8 @@ export class ClientWatch {
   readonly #poller: PairPoller;
   readonly #service: Service;
   readonly #file: Evidence<Known>;
+  readonly #storedRevision: Poll<number | undefined>;
+  #lostClusterId: string | undefined;
   #known: Known | undefined;
   /** The peak rate that replication has stored for a failover. */
   #sourceRate: number | undefined;
@@ -130,6 +135,11 @@ export class ClientWatch {
     this.#poller = new PairPoller(context, 'survey the clients');
     this.#service = service;
     this.#file = clientsFile(context);
+    this.#storedRevision = new Poll({
+      subject: () => this.#lostClusterId,
+      read: id => readStoredRevision(context, BigInt(`0x${id}`)),
+      intervalMs: STORED_REVISION_MS,
+    });
   }
 
   get clients(): Clients {
@@ -154,16 +164,21 @@ export class ClientWatch {
     );
   }
 
+  /** This also starts and stops the reads of the revision at which a lost source was last seen. */
   skipIn(status: Status, nowMs: number): SkipStatus | undefined {
+    const outageMs = outageMsOf(status, nowMs);
+    this.#lostClusterId = outageMs === undefined ? undefined : status.source.cluster_id;
     const [known, rate] = [this.#knownIn(status), this.#sourceRate];
     if (known === undefined || rate === undefined) return undefined;
-    const seconds = Math.round((outageMsOf(status, nowMs) ?? LONG_OUTAGE_MS) / 1_000);
+    const seconds = Math.round((outageMs ?? LONG_OUTAGE_MS) / 1_000);
     const request = failoverWith(status.promotion_options);
     const replicated = replicatedRevision(status);
-    const lead = replicated && (status.source_serving?.revision ?? 0) - replicated;
+    const stored = this.#storedRevision.result?.value ?? 0;
+    const seen = Math.max(stored, status.source_serving?.revision ?? 0);
+    const lead = replicated && Math.max(0, seen - replicated);
     return status.mode === 'replica'
       ? forecastReplicaSkip({ seconds, rate, lead }, request, status.replica)
-      : forecastMirrorSkip({ seconds, rate }, request, known);
+      : forecastMirrorSkip({ seconds, rate, lead }, request, known);
   }
 
   /** For the stored options. A promotion's report has its own. */
@@ -174,7 +189,15 @@ export class ClientWatch {
 
   async start(): Promise<AsyncDisposable> {
     this.#known = await this.#file.load();
-    return this.#poller.start(signal => this.#poll(signal), TICK_MS);
+    const polls = [
+      this.#poller.start(signal => this.#poll(signal), TICK_MS),
+      this.#storedRevision.start(),
+    ];
+    return {
+      [Symbol.asyncDispose]: async () => {
+        await Promise.all(polls.map(poll => poll[Symbol.asyncDispose]()));
+      },
+    };
   }
 
   async #poll(signal: AbortSignal): Promise<void> {

@@ -1,3 +1,4 @@
+import { EXPLICIT_BUMP_LIMIT_SECONDS } from '../../config/options/promotion.ts';
 import {
   estimateLostRevisions,
   type Outage,
@@ -35,24 +36,27 @@ export function forecastReplicaSkip(
 }
 
 export function forecastMirrorSkip(
-  { seconds, rate }: Outage,
+  { seconds, rate, lead = 0 }: Outage,
   request: PromotionRequest,
   { revisionGap, keys }: Omit<Known, 'clients'>,
 ): SkipStatus {
   const outage = { isSourceAnswering: false, msSinceCaughtUp: 1_000 * seconds, sourceRate: rate };
-  const revisions = unseenRevisions(outage);
+  const unseen = unseenRevisions(outage);
+  const revisions = unseen + lead;
   const estimate = { outage_seconds: seconds, revisions };
   if (revisionGap === 'high' || revisionGap + revisions < 0)
     return { ...estimate, method: 'none', seconds: 0, sufficient: true };
   const { bumpMargin, bumpLimit } = request;
-  const writes = revisionGap + revisions + keys / KEYS_PER_WRITE;
+  const writes = revisionGap + unseen + keys / KEYS_PER_WRITE;
   const isRequired =
-    bumpMargin !== undefined && revisions <= Math.max(bumpMargin, unseenMargin(outage));
+    bumpMargin !== undefined && unseen <= Math.max(bumpMargin, unseenMargin(outage));
+  // The promotion passes the lead afterwards, within a limit of its own.
+  const passesLead = lead / ASSUMED_RATE <= EXPLICIT_BUMP_LIMIT_SECONDS;
   return {
     ...estimate,
     ...(revisionGap > 0 && { gap: revisionGap }),
     method: 'writes',
-    seconds: Math.ceil(writes / ASSUMED_RATE),
-    sufficient: isRequired || (bumpLimit > 0 && fitsBumpLimit(writes, request)),
+    seconds: Math.ceil((writes + lead) / ASSUMED_RATE),
+    sufficient: passesLead && (isRequired || (bumpLimit > 0 && fitsBumpLimit(writes, request))),
   };
 }

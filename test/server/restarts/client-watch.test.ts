@@ -8,7 +8,9 @@ import { createLogger } from '../../../src/base/logger.ts';
 import { probeClientTrust } from '../../../src/clusters/certificates/client-trust.ts';
 import type { Context } from '../../../src/config/context.ts';
 import { loadConfig } from '../../../src/config/load.ts';
+import { storeRevision } from '../../../src/server/promotion/stored-revision.ts';
 import { ClientWatch, clientsFile, UNEXAMINED } from '../../../src/server/restarts/client-watch.ts';
+import { EMPTY_STATUS } from '../../../src/server/status/build-status.ts';
 import type { Status } from '../../../src/server/status/status.ts';
 import { until } from '../../kit/until.ts';
 
@@ -50,4 +52,29 @@ test('a rejection outlasts a failed test, but not a change of direction', async 
   switchover = { count: 1, reversed: true };
   await until(async () => !(await file.load())?.clients.rejection, 'the end of the rejection');
   expect(watch.clients.rejection).toBeUndefined();
+});
+
+test.each(['mirror', 'replica'])("a %s's forecast counts a dead primary's lead", async mode => {
+  const context = newContext();
+  const { lastCaughtUp } = context.config.dataDir;
+  lastCaughtUp.record(60_000, 1);
+  await until(async () => ((await lastCaughtUp.sinceMs()) ?? 0) > 59_000, 'the stored time');
+  await clientsFile(context).save({ clients: UNEXAMINED, revisionGap: 0, keys: 0 });
+  const status = {
+    ...EMPTY_STATUS,
+    mode,
+    phase: 'replicating',
+    source: { ...EMPTY_STATUS.source, cluster_id: 'a' },
+    positions: { ...EMPTY_STATUS.positions, source_revision: 2 },
+    caught_up_at: new Date(0).toISOString(),
+  } as Status;
+  const watch = new ClientWatch(context, {
+    status: () => status,
+    currentConfig: () => Promise.reject(new Error('unavailable')),
+  });
+  const forecast = () => watch.skipIn(status, 60_000)?.revisions ?? 0;
+  await storeRevision(context, 0xan, 50_002);
+  await using _polling = await watch.start();
+  await until(() => forecast() > 50_000, 'the stored revision');
+  expect(forecast()).toBeLessThan(200_000);
 });
