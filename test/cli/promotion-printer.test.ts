@@ -6,7 +6,10 @@ import { ReportPrinter } from '../../src/cli/promote/report-printer.ts';
 import { currentTasks, ServiceTasks } from '../../src/cli/terminal/progress.ts';
 import { warnOfAlarm } from '../../src/clusters/alarms.ts';
 import { describeClosed, IF_KUBERNETES } from '../../src/clusters/primary/record.ts';
+import { failoverWith } from '../../src/server/promotion/options.ts';
 import { type PromotionStatus, UNSENT_WRITES } from '../../src/server/promotion/types.ts';
+import { UNEXAMINED } from '../../src/server/restarts/client-watch.ts';
+import { predictRestarts } from '../../src/server/restarts/facts.ts';
 import { useFakeClock } from '../kit/clock.ts';
 
 const STEPS: readonly Partial<PromotionStatus>[] = [
@@ -266,4 +269,17 @@ test('a migration from ZooKeeper is not sent to the failback guide', () => {
   report.isMigration = true;
   report.printFinal(status as PromotionStatus, '');
   expect(screen.write).toHaveBeenCalledWith(expect.stringMatching(/ZooKeeper.*install\.md/));
+});
+
+test('restarts that are found after the report do not wait for the leases', () => {
+  const settling = { ...PROMOTED, ...STEPS[2], complete: false };
+  const restarts = predictRestarts(
+    {},
+    { clients: UNEXAMINED, revisionGap: 0, keys: 0 },
+    failoverWith({}),
+    0,
+  );
+  const text = transcript([{}, settling, settling, ...Array(3).fill({ ...settling, restarts })]);
+  expect(text).toMatch(/primary now.*restart: .*Switch clients.*their leases: 10 of/s);
+  expect(text.match(/restart: /g)).toHaveLength(restarts.length);
 });

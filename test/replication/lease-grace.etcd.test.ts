@@ -86,6 +86,15 @@ longTest.for([...MODES, '--source=watch'])(
   flag => expectGraceWithoutService(flag, 10),
 );
 
+longTest.for(MODES)('with %s, --standby-only names the restarts during the grace', async mode => {
+  await using pair = await startPair([mode]);
+  await loseSource(pair, 30);
+  await pair.syncer.kill();
+  await using program = pair.start([...FAIL_OVER, '--standby-only', ...graceOf(300)]);
+  await until(() => /restart: .*Switch clients/s.test(program.stdout), 'the restarts');
+  expect(await keysAt(pair.standby)).toContain('svc/0,svc/1');
+});
+
 longTest('--standby-only does not doubt a prefix whose registrations have expired', async () => {
   await using pair = await startPair();
   await loseSource(pair, 10);

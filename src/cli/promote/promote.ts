@@ -195,12 +195,10 @@ export function promoteCommand(parent: Command): void {
       const report = new ReportPrinter(process.stdout);
       const { status, url } = await promote(options, report);
       const isReady = status.ready && status.error === undefined;
+      const shown = report.forText(status);
       if (options.json) printJson({ url, standby_only: standbyOnly, ...status });
       else
-        report.printFinal(
-          status,
-          standbyOnly ? standbyOnlyText(status) : promotionText(status, url),
-        );
+        report.printFinal(status, standbyOnly ? standbyOnlyText(shown) : promotionText(shown, url));
       if (!isReady) process.exitCode = EXIT_NOT_READY;
     });
 }

@@ -100,7 +100,7 @@ export class PromotionPrinter implements Disposable {
   /** Clears the current line for the next output. */
   [Symbol.dispose](): void {
     this.#task?.[Symbol.dispose]();
-    if (this.#screen.isTTY === true) drawLine(this.#screen, '');
+    this.#clearLine();
   }
 
   #enter(promotion: PromotionStatus, nowMs: number): void {
@@ -129,7 +129,11 @@ export class PromotionPrinter implements Disposable {
     const isDue = nowMs - (this.#openedMs ?? nowMs) >= REPORT_DELAY_MS;
     const { dry_run, rehearsal, error, promoted_before, step } = promotion;
     const canWait = dry_run || rehearsal || error || (promoted_before && step === 'done');
-    if (!isDue || canWait || this.#hasInterimReport) return;
+    if (!isDue || canWait) return;
+    if (this.#hasInterimReport) {
+      report.printLateRestarts(promotion, () => this.#clearLine());
+      return;
+    }
     this.#hasInterimReport = true;
     report.printInterim(promotion);
   }
@@ -203,9 +207,13 @@ export class PromotionPrinter implements Disposable {
     drawLine(this.#screen, task ? formatBar(task, this.#screen) : `  ${step}`);
   }
 
+  #clearLine(): void {
+    if (this.#screen.isTTY === true) drawLine(this.#screen, '');
+  }
+
   /** Prints text on its own lines, after clearing any step that is drawn at the cursor. */
   #printLine(text: string): void {
-    if (this.#screen.isTTY === true) drawLine(this.#screen, '');
+    this.#clearLine();
     this.#screen.write(`${runnable(text)}\n`);
   }
 }

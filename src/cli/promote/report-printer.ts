@@ -13,6 +13,7 @@ export class ReportPrinter {
   readonly #screen: Screen;
   readonly #printed = new Set<string>();
   #hasInterim = false;
+  #hasRestarts = false;
   #endsWithAdvice = false;
 
   constructor(screen: Screen) {
@@ -25,8 +26,25 @@ export class ReportPrinter {
   }
 
   printInterim(status: PromotionStatus): void {
-    this.#printWithAdvice(status, interimLines(status));
+    this.#printWithAdvice(status, interimLines(this.forText(status)));
     this.#hasInterim = true;
+    this.#hasRestarts = status.restarts !== undefined;
+  }
+
+  /** The interim report does not wait for a slow survey of the clients, whose result follows it. */
+  printLateRestarts(status: PromotionStatus, clearLine: () => void): void {
+    if (this.#hasRestarts || status.restarts === undefined) return;
+    this.#hasRestarts = true;
+    const unsettled = { ...status, leases: undefined, unrenewed_leases: undefined };
+    const news = followUpLines(unsettled).filter(line => !this.#printed.has(line));
+    if (news.length === 0) return;
+    clearLine();
+    this.#printWithAdvice(status, news);
+  }
+
+  /** Hides ZooKeeper's revision, which is only a placeholder. */
+  forText(status: PromotionStatus): PromotionStatus {
+    return this.isMigration ? { ...status, revision: 0 } : status;
   }
 
   /** Call this when a step is printed, because the advice is then no longer the last line. */

@@ -52,31 +52,34 @@ export function fromStandby(
       using printer = newPrinter();
       printer.show(promotion.status);
       let surveying: Promise<Clients> | undefined;
+      let clients: Clients | undefined;
+      const survey = async (status: PromotionStatus): Promise<Clients> => {
+        clients = await findClients(context, status, signal);
+        return clients;
+      };
+      const describe = (status: PromotionStatus): PromotionStatus => {
+        const { config } = context;
+        const outcome = { request, mirror: promotion.mirror, skipEffect: promotion.skipEffect };
+        const named = clients && withRestarts(status, outcome, clients, config.source === 'watch');
+        const warnings = status.warnings.map(warning => ({
+          ...warning,
+          text: completeEtcdctl(warning.text, config, false),
+        }));
+        return withFlags({ ...(named ?? status), warnings }, optionFlags(request));
+      };
       const timer = setInterval(() => {
         const current = promotion.status;
-        printer.show(current);
-        // A survey after the grace would miss the registrations that have expired.
-        if (current?.complete !== undefined && current.lease_grace !== undefined)
-          surveying ??= findClients(context, current, signal);
+        printer.show(current && describe(current));
+        // The restarts are due as soon as clients can switch.
+        if (current?.complete !== undefined) surveying ??= survey(current);
       }, PRINT_MS);
       // The printer keeps running during the survey, for which clients need not wait.
       using _ = { [Symbol.dispose]: () => clearInterval(timer) };
       const status = await run(promotion, signal);
-      printer.show(status);
-      surveying ??= findClients(context, status, signal);
-      const clients = await surveying;
-      const { mirror, skipEffect } = promotion;
-      const isWatch = context.config.source === 'watch';
-      const named = withRestarts(status, { request, mirror, skipEffect }, clients, isWatch);
-      const warnings = named.warnings.map(warning => ({
-        ...warning,
-        text: completeEtcdctl(warning.text, context.config, false),
-      }));
-      return statusToReport(
-        withFlags({ ...named, warnings }, optionFlags(request)),
-        {},
-        request.dryRun,
-      );
+      printer.show(describe(status));
+      surveying ??= survey(status);
+      await surveying;
+      return statusToReport(describe(status), {}, request.dryRun);
     },
   };
 }

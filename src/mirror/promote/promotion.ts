@@ -244,7 +244,7 @@ export class MirrorPromotion {
     if (this.request.dryRun) {
       if (this.keepsHistory) await this.#checks.readHistory(replication, signal);
       await this.#checks.settled();
-      await this.#readiness.readLockKeys(replication);
+      await this.#readiness.readLeasedKeys(replication);
       await this.#preparation.raiseIndex(replication, signal);
       this.#steps.enter('done');
       return;
@@ -341,7 +341,7 @@ export class MirrorPromotion {
   ): Promise<void> {
     this.#checks.compareOptions(this.request, opening);
     if (this.isOpen) {
-      await this.#readiness.readLockKeys(replication);
+      await this.#readiness.readLeasedKeys(replication);
       await this.#preparation.raiseIndex(replication, signal, { ...this.request, dryRun: true });
     }
     const { leaseGrace, leaseGracePrefixes = [] } = opening;
@@ -465,7 +465,7 @@ export class MirrorPromotion {
    * Runs the steps from the promotion record until the destination is open to clients. Idempotent.
    */
   async #openToClients(replication: PromotionPipeline, signal: AbortSignal): Promise<void> {
-    const searching = this.#readiness.readLockKeys(replication);
+    const searching = this.#readiness.readLeasedKeys(replication);
     try {
       await this.#prepareAndOpen(replication, signal);
     } finally {

@@ -16,6 +16,7 @@ import type {
   PromotionVerdict,
 } from '../../server/promotion/types.ts';
 import { mayCompact } from '../writer/may-compact.ts';
+import { findEphemeralKeys } from './ephemeral-keys.ts';
 import { findLockKeys } from './lock-keys.ts';
 import type { PromotionPipeline } from './promotion-pipeline.ts';
 import { SourceDeadline, type SourceProbe } from './source-deadline.ts';
@@ -335,13 +336,15 @@ export class PromotionReadiness {
   }
 
   /** The result is only a warning, so a failure must not fail the promotion. */
-  async readLockKeys(replication: PromotionPipeline): Promise<void> {
+  async readLeasedKeys(replication: PromotionPipeline): Promise<void> {
     try {
       const { confirmedReader } = replication.storage.state;
-      const lockKeys = await findLockKeys(confirmedReader, replication.destination.filter);
-      this.record({ lockKeys });
+      const { filter } = replication.destination;
+      if (this.#facts.hasRevisions === false)
+        this.record({ ephemeralKeys: await findEphemeralKeys(confirmedReader, filter) });
+      else this.record({ lockKeys: await findLockKeys(confirmedReader, filter) });
     } catch (error) {
-      this.#context.logger.warn({ reason: errorText(error) }, 'could not search for lock keys');
+      this.#context.logger.warn({ reason: errorText(error) }, 'could not search the leased keys');
     }
   }
 

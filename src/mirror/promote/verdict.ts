@@ -15,6 +15,7 @@ import {
   UNSENT_WRITES,
 } from '../../server/promotion/types.ts';
 import { compareRevisions } from '../guards/revisions.ts';
+import { ephemeralWarnings } from './ephemeral-keys.ts';
 import { lockWarnings } from './lock-keys.ts';
 import { revisionWarnings, unapplied } from './revisions.ts';
 
@@ -58,6 +59,7 @@ export function evaluatePromotion(
       ...missedWriteWarnings(facts),
       ...revisionWarnings(facts, request),
       ...lockWarnings(facts.lockKeys),
+      ...(request.rehearsal ? [] : ephemeralWarnings(facts.ephemeralKeys)),
       ...changedKeyWarnings(facts, request),
       ...unappliedAuthWarnings(facts),
       ...(request.rehearsal ? skippedTtlWarnings : raisedTtlWarnings)(facts, request),

@@ -246,11 +246,20 @@ export interface PromotionFacts {
   readonly leasesCutShort: number;
   readonly tokens?: TokenStatus | undefined;
   readonly lockKeys?: LockKeys | undefined;
+  readonly ephemeralKeys?: KeySample | undefined;
   /** True if the destination holds a rehearsal's data. */
   readonly isInRehearsal?: boolean;
   /** True if a rehearsal's test has filled the quota, which the failover will free. */
   readonly isFull?: boolean;
 }
+
+export interface KeySample {
+  readonly count: number;
+  readonly examples: readonly string[];
+}
+
+/** Part of the warning about the keys that expire after a migration. */
+export const EPHEMERAL_IN_ZOOKEEPER = 'ephemeral in ZooKeeper';
 
 /** The destination's keys that are named like those of etcd's locks and elections. */
 export interface LockKeys {

@@ -19,7 +19,7 @@ import type { MirrorOutcome, Restart, TokenStatus } from './types.ts';
 
 /** A cautious figure for the requests per second that a standby takes during a promotion. */
 export const ASSUMED_RATE = 2_000;
-const SHOWN_NAMES = 3;
+export const SHOWN_NAMES = 3;
 const NAME_CHARACTERS = 80;
 const USE_REPLICA = 'use --mode=replica';
 
@@ -274,10 +274,10 @@ function anyOf(...remedies: readonly (string | false)[]): string {
 }
 
 /** A backtick would make a key's name look like a command. */
-export function listNames(names: readonly string[]): string {
+export function listNames(names: readonly string[], total: number = names.length): string {
   const shown = names
     .slice(0, SHOWN_NAMES)
     .map(name => quote(name.slice(0, NAME_CHARACTERS)).replaceAll('`', '\\x60'));
-  const more = names.length - shown.length;
+  const more = total - shown.length;
   return shown.join(', ') + (more > 0 ? ` and ${formatCount(more)} more` : '');
 }

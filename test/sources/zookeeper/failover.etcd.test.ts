@@ -44,6 +44,10 @@ describe('promotion with a ZooKeeper source', () => {
     expect(await program.exited(), program.stdout + program.stderr).toBe(0);
     // Clients never see zxids as revisions, so the revision warning does not apply.
     expect(dryRun.stdout + program.stdout).not.toContain('DEST_REVISION_LOW');
+    for (const { stdout } of [dryRun, program]) {
+      expect(stdout).toMatch(/1 key is ephemeral .*: "\/dubbo\/provider"/);
+      expect(stdout).not.toMatch(/primary's revision|primary up to/);
+    }
     // No client keeps the lease alive at the destination.
     await until(async () => !(await pair.keys()).has('/dubbo/provider'), 'the provider to expire');
     await shell.run('create a PERSISTENT /late 1');

@@ -326,7 +326,8 @@ export class StandbyOnlyPromotion {
         mayStayRaised,
         signal,
       });
-      this.#readiness.record({ lockKeys: found.lockKeys });
+      const ephemeralKeys = this.#readiness.facts.hasRevisions ? undefined : found.leased;
+      this.#readiness.record({ lockKeys: found.lockKeys, ephemeralKeys });
       return found.warnings;
     } catch (error) {
       return [

@@ -7,7 +7,8 @@ import { nameLease } from '../../../clusters/inherited-leases/name-lease.ts';
 import { describeLease, MAX_NAMED_LEASES } from '../../../clusters/inherited-leases/report.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { leaseDetails } from '../../../etcd/client/leases.ts';
-import type { LockKeys } from '../../../server/promotion/types.ts';
+import type { KeySample, LockKeys } from '../../../server/promotion/types.ts';
+import { NO_KEYS, withKey } from '../ephemeral-keys.ts';
 import { locksAmong } from '../lock-keys.ts';
 
 const LOOKUPS_IN_FLIGHT = 64;
@@ -23,14 +24,16 @@ interface InspectionOptions {
 export async function inspectLeases(
   ids: readonly bigint[],
   { client, filter, mayStayRaised, signal }: InspectionOptions,
-): Promise<{ lockKeys: LockKeys | undefined; warnings: string[] }> {
+): Promise<{ lockKeys: LockKeys | undefined; leased: KeySample; warnings: string[] }> {
   const candidates: LeasedKey[] = [];
+  let leased = NO_KEYS;
   let raised = 0;
   const names: string[] = [];
   await inParallel(ids, LOOKUPS_IN_FLIGHT, async id => {
     signal.throwIfAborted();
     const lease = await leaseDetails(client.bulk, id);
     const keys = lease?.keys.filter(key => filter.isTarget(key)) ?? [];
+    leased = keys.reduce(withKey, leased);
     for (const key of keys) if (isNamedLikeLock(key, id)) candidates.push({ key, lease: id });
     if (lease && !(keys.length > 0 && mayStayRaised(id, lease.granted))) return;
     raised += 1;
@@ -40,5 +43,5 @@ export async function inspectLeases(
   const lockKeys = await locksAmong(candidates, ({ key }) => readValue(client, key));
   const list = names.toSorted().join(', ') + (raised > names.length ? ', and more' : '');
   const text = `${formatCountOf(raised, 'lease')} may keep a longer TTL than at the primary (--lease-ttl-floor), so an owner's failure is detected late: ${list}. End a lost owner's lease with \`etcdctl --endpoints=DESTINATION lease revoke LEASE\`, and have the other owners take new ones`;
-  return { lockKeys, warnings: raised > 0 ? [text] : [] };
+  return { lockKeys, leased, warnings: raised > 0 ? [text] : [] };
 }

@@ -10,7 +10,7 @@ import { remedyFor } from '../../../clusters/alarms.ts';
 import { CLOSED } from '../../../clusters/primary/record.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
 import { MAY_KEEP_LOST_WRITES } from '../../promotion/skip-compaction.ts';
-import { NOT_APPLIED, UNSENT_WRITES } from '../../promotion/types.ts';
+import { EPHEMERAL_IN_ZOOKEEPER, NOT_APPLIED, UNSENT_WRITES } from '../../promotion/types.ts';
 import { describeChangedKeys } from '../fields/audit-status.ts';
 import {
   describeHold,
@@ -56,7 +56,7 @@ const FEW_REVISIONS = 2_000;
 const PROMOTION_BYTES = RESERVE_BYTES + 16 * 1024 ** 2;
 
 /** Parts of the warnings that any failover may have. The overview gives the possible loss. */
-const ACCEPTED_COSTS = [UNSENT_WRITES, NOT_APPLIED, MAY_KEEP_LOST_WRITES];
+const ACCEPTED_COSTS = [EPHEMERAL_IN_ZOOKEEPER, UNSENT_WRITES, NOT_APPLIED, MAY_KEEP_LOST_WRITES];
 const KEY_PROBLEMS = ['STANDBY_DIFFERS', 'STANDBY_UNCOMPARED'];
 const FORWARDING_PROBLEMS = ['STANDBY_KEEPALIVES', 'STANDBY_INDEX_GAP'];
 

@@ -1,0 +1,47 @@
+import type { KeyFilter } from '../../base/model/key-filter.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import { yieldTurn } from '../../base/util/yield-turn.ts';
+import {
+  EPHEMERAL_IN_ZOOKEEPER,
+  type KeySample,
+  type PromotionIssue,
+} from '../../server/promotion/types.ts';
+import { listNames, SHOWN_NAMES } from '../../server/restarts/restarts.ts';
+import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
+
+/** The search lets the promotion's other work run after this long. */
+const SLICE_MS = 2;
+
+export const NO_KEYS: KeySample = { count: 0, examples: [] };
+
+export function withKey({ count, examples }: KeySample, key: string): KeySample {
+  return { count: count + 1, examples: count < SHOWN_NAMES ? [...examples, key] : examples };
+}
+
+/** Searches the local state of a ZooKeeper source, where every lease stands for a session. */
+export async function findEphemeralKeys(
+  state: Pick<ConfirmedState, 'leases' | 'scanAttachments'>,
+  filter: Pick<KeyFilter, 'map'>,
+): Promise<KeySample> {
+  let found = NO_KEYS;
+  let sliceStartedMs = performance.now();
+  // Copied, because a store cursor must not stay open while other work runs.
+  for (const [id] of [...state.leases()]) {
+    for (const key of state.scanAttachments(id)) {
+      const mapped = filter.map(key);
+      if (mapped !== undefined) found = withKey(found, mapped);
+    }
+    if (performance.now() - sliceStartedMs < SLICE_MS) continue;
+    await yieldTurn();
+    sliceStartedMs = performance.now();
+  }
+  return found;
+}
+
+export function ephemeralWarnings({ count, examples }: KeySample = NO_KEYS): PromotionIssue[] {
+  if (count === 0) return [];
+  const [verb, owners] =
+    count === 1 ? ['is', 'its owner registers'] : ['are', 'their owners register'];
+  const text = `${formatCountOf(count, 'key')} ${verb} ${EPHEMERAL_IN_ZOOKEEPER}, and will be deleted one session timeout after the promotion (plus any --lease-grace), unless ${owners} at etcd: ${listNames(examples, count)}`;
+  return [{ text }];
+}
