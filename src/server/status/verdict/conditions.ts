@@ -381,9 +381,7 @@ function checkPromotionResult(status: Status): ReturnType<Check> {
 export function describeBacklog(status: Status): string {
   if (!isBacklogKnown(status)) return 'the backlog is not known until the standby has a leader';
   const { entries, seconds } = status.lag;
-  if (entries === 0 && status.source_serving) return 'the standby has every entry that has arrived';
-  if (entries === 0)
-    return 'the standby has every entry that the primary is known to have committed';
+  if (entries === 0) return 'the standby has every entry that has arrived';
   return `${formatEntries(entries)} ${entries === 1 ? 'is' : 'are'} pending, the oldest for ${formatSeconds(seconds)}`;
 }
 
