@@ -22,6 +22,7 @@ import type {
   PromotionIssue,
   PromotionRequest,
 } from '../../server/promotion/types.ts';
+import { compareRevisions } from '../guards/revisions.ts';
 import { revisionWarnings } from './revisions.ts';
 
 type Host = Pick<Context, 'config' | 'logger'>;
@@ -33,6 +34,8 @@ interface OpenedPromotion {
   readonly request: PromotionRequest;
   /** True if another process has opened it. Later operations may then have higher epochs. */
   readonly wasOpen: boolean;
+  /** Nothing is known then about how far the source got after the checkpoint. */
+  readonly isStandbyOnly?: boolean;
 }
 
 /**
@@ -74,11 +77,11 @@ export async function predictClosed(
 
 async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<PrimaryRecord> {
   const { config } = context;
-  const { client, checkpoint, facts, request, wasOpen } = promotion;
+  const { client, checkpoint, wasOpen } = promotion;
   const { atMs } = required(checkpoint.opening, 'the promotion record');
   const [{ clusterId }, isUnsafe, highest] = await Promise.all([
     readHeader(client, utf8ToByteString(config.checkpointPrefix)),
-    revisionWarnings(facts, request).length > 0 && hasKubernetesKeys(client, keyFilterOf(config)),
+    mayReuseRevisions(promotion) && hasKubernetesKeys(client, keyFilterOf(config)),
     wasOpen ? 0 : readHighestEpoch(context),
   ]);
   const roles = { primary: clusterId, standby: checkpoint.clusterId };
@@ -87,4 +90,11 @@ async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<P
     const epoch = nextEpoch(atMs, stored?.epoch, checkpoint.history, highest);
     return { ...roles, epoch, cause: 'promotion', isOpen: !isUnsafe, promotedMs: atMs };
   });
+}
+
+function mayReuseRevisions({ facts, request, isStandbyOnly = false }: OpenedPromotion): boolean {
+  if (revisionWarnings(facts, request).length > 0) return true;
+  return (
+    isStandbyOnly && compareRevisions(facts.revision, facts.destinationRevision).state !== 'high'
+  );
 }

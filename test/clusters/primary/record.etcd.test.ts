@@ -212,11 +212,9 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
         const { source, standby, syncer, command } = pair;
         await source.members[0]?.stop('SIGKILL');
         if (extra.length > 0) await syncer.kill();
-        const output = await command([
-          ...FAILOVER,
-          ...extra,
-          isReplica ? '--keep-watches' : '--bump-limit=0',
-        ]);
+        // A mirror's --standby-only is unsafe by itself, since it cannot estimate the outage.
+        const unsafe = isReplica ? ['--keep-watches'] : extra.length > 0 ? [] : ['--bump-limit=0'];
+        const output = await command([...FAILOVER, ...extra, ...unsafe]);
         expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
         // With a former partner's record, the lost cluster's ID no longer follows from the records.
         const roles = { primary: pair.standbyId, standby: '1' };

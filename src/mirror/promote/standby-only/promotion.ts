@@ -305,7 +305,8 @@ export class StandbyOnlyPromotion {
     await this.#readiness.readRevision(client, signal);
     const checkpoint = required(this.#record.checkpoint, 'the checkpoint');
     const { facts } = this.#readiness;
-    const opened = { client, checkpoint, facts, request: this.#request, wasOpen: this.#wasOpen };
+    const [request, wasOpen] = [this.#request, this.#wasOpen];
+    const opened = { client, checkpoint, facts, request, wasOpen, isStandbyOnly: true };
     this.#recordWarnings = await announcePrimary(this.#context, opened, signal);
   }
 
