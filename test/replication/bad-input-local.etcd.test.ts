@@ -122,8 +122,8 @@ describe('the data directory', () => {
     const names = readdirSync(pair.syncer.dataDir, { recursive: true, encoding: 'utf8' });
     expect(names).toContain('state/0/data.mdb');
     const readable = names.filter(name => {
-      const found = statSync(join(pair.syncer.dataDir, name));
-      return found.isFile() && (found.mode & 0o077) !== 0;
+      const found = statSync(join(pair.syncer.dataDir, name), { throwIfNoEntry: false });
+      return found?.isFile() && (found.mode & 0o077) !== 0;
     });
     expect(readable).toEqual([]);
   });
