@@ -134,6 +134,23 @@ describe.each((await releasesForLongSuites(1)).map(release => [release.version, 
       },
     );
 
+    longTest('preflight warns of a restored source', async () => {
+      await using haPair = await startHaPair(release, 1);
+      const syncer = haPair.at(0);
+      syncer.start();
+      await syncer.caughtUp(SETTLE_MS);
+      await syncer.kill('SIGTERM');
+      await restored.accident(haPair.source, await backUp(haPair.source));
+      await haPair.source.ready();
+      const flags = [
+        `--data-dir=${syncer.dataDir}`,
+        `--listen-peer-urls=${syncer.peerUrl}`,
+        `--http-listen=${syncer.httpListen}`,
+      ];
+      const report = await command(haPair, 'preflight', '--join', ...flags);
+      expect(report).toMatch(/data directory +SOURCE_HISTORY_DIVERGED/);
+    });
+
     test.each((IS_NIGHTLY ? others : [restored]).map(lost => [lost.how, lost] as const))(
       'one command resumes replication from a source that was %s',
       async (_how, lost) => {

@@ -78,7 +78,7 @@ async function* checkSourceCluster(
   );
   const learnerFinding = checkLearner(config, cluster);
   yield learnerFinding;
-  yield* await collectFindings('data directory', () => checkDataDirIdentity(config, cluster));
+  yield* await collectFindings('data directory', () => checkDataDirIdentity(options, cluster));
   yield* await collectFindings('source rights', () =>
     checkSourcePermissions(config, source.client),
   );

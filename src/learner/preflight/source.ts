@@ -1,5 +1,5 @@
 import { isSourceAccessDenied } from '../../base/errors/error-codes.ts';
-import { SyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { type Finding, failed, ok, unknown, warning } from '../../base/errors/finding.ts';
 import { ROOT } from '../../base/model/auth.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
@@ -11,11 +11,12 @@ import type { ProgramConfig } from '../../config/options/program.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
 import { advertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import type { SourcePreflightOptions } from '../../preflight/options.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import type { ClusterView } from '../../transport/discovery.ts';
 import { findCluster, verifySameCluster } from '../membership/learner-member.ts';
 import { refuseEtcdServer } from '../membership/learner-plan.ts';
-import type { SourceAccess } from '../membership/source-access.ts';
+import { requireKnownLearner, type SourceAccess } from '../membership/source-access.ts';
 import { addCommand, ownMember } from '../membership/source-members.ts';
 
 /*
@@ -81,9 +82,10 @@ export function checkLearner(
  * SEAT_LEFT if `leave` removed its learner.
  */
 export async function checkDataDirIdentity(
-  config: LearnerConfig & ProgramConfig,
+  options: SourcePreflightOptions,
   view: ClusterView,
 ): Promise<Finding> {
+  const { config, isStandalone, signal } = options;
   const check = 'data directory';
   const storedClusterId = await config.dataDir.clusterId();
   if (storedClusterId === undefined) return ok(check, 'not used yet');
@@ -94,6 +96,15 @@ export async function checkDataDirIdentity(
   }
   const identity = await config.dataDir.identity.read();
   if (config.join && identity !== undefined) await refuseIfLeft(config.dataDir, identity.memberId);
+  try {
+    // `run` checks this when it joins.
+    if (isStandalone && view.members.every(({ id }) => id !== identity?.memberId))
+      await requireKnownLearner(options, identity?.memberId, signal);
+  } catch (error) {
+    // Not an error, because `resync` may have accepted the new history already.
+    const { code, message } = toSyncerError(error);
+    return warning(check, code, message);
+  }
   return ok(check, 'belongs to this primary');
 }
 
