@@ -34,6 +34,8 @@ export interface FenceCommand {
   readonly timeoutSeconds: number;
   readonly logger: Logger;
   readonly signal: AbortSignal;
+  /** Receives the flag that a report lists among the options. */
+  readonly onFenced?: (flag: string) => void;
 }
 
 /** One way to promote: through the running etcd-syncer, from its data, or from the standby alone. */
@@ -66,6 +68,7 @@ export async function fenceAndPromote(
   if (program === undefined) fence.logger.warn(ONLY_STANDBY_FENCE);
   if (!isFence(program)) return withoutFence(await method.promote(request), program);
   await runFenceCommand(program, fence, plan);
+  fence.onFenced?.(fenceFlag(program));
   const status = withFlags(await method.promote(request), [fenceFlag(program)]);
   if (outcomeOf(status).kind === 'promotion') return status;
   return withWarning(status, 'the primary stays fenced: repeat this command, or undo the fencing');

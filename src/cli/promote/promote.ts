@@ -241,7 +241,8 @@ async function promote(
     const request = requestOf(flags, options);
     const programFor = chooseFence(flags, layers, target);
     const timeoutSeconds = options.fence_timeout ?? FENCE_TIMEOUT_SECONDS;
-    const fence = programFor && { programFor, timeoutSeconds, logger, signal };
+    const onFenced = (flag: string): void => report.noteFlag(flag);
+    const fence = programFor && { programFor, timeoutSeconds, logger, signal, onFenced };
     const run = async (method: PromotionMethod): Promise<PromotionStatus> => {
       if (flags.rehearsal)
         return await rehearse(method, request, flags, report, fence !== undefined);

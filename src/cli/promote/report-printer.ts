@@ -1,4 +1,4 @@
-import type { PromotionStatus } from '../../server/promotion/types.ts';
+import { type PromotionStatus, withFlags } from '../../server/promotion/types.ts';
 import { runnable } from '../terminal/runnable.ts';
 import type { Screen } from '../terminal/screen.ts';
 import { closingLines, followUpLines, interimLines, rehearsalPlanLines } from './report.ts';
@@ -12,6 +12,7 @@ export class ReportPrinter {
   isMigration = false;
   readonly #screen: Screen;
   readonly #printed = new Set<string>();
+  readonly #flags: string[] = [];
   #hasInterim = false;
   #hasRestarts = false;
   #endsWithAdvice = false;
@@ -26,7 +27,7 @@ export class ReportPrinter {
   }
 
   printInterim(status: PromotionStatus): void {
-    this.#printWithAdvice(status, interimLines(this.forText(status)));
+    this.#printWithAdvice(status, interimLines(withFlags(this.forText(status), this.#flags)));
     this.#hasInterim = true;
     this.#hasRestarts = status.restarts !== undefined;
   }
@@ -45,6 +46,11 @@ export class ReportPrinter {
   /** Hides ZooKeeper's revision, which is only a placeholder. */
   forText(status: PromotionStatus): PromotionStatus {
     return this.isMigration ? { ...status, revision: 0 } : status;
+  }
+
+  /** Adds one of the command's own options to the interim report. */
+  noteFlag(flag: string): void {
+    this.#flags.push(flag);
   }
 
   /** Call this when a step is printed, because the advice is then no longer the last line. */
