@@ -226,7 +226,8 @@ function lossWarnings(
 
 function missedWriteWarnings(facts: PromotionFacts): PromotionIssue[] {
   const { missed = 0, lost = missed, reported, isInRehearsal, revision } = facts;
-  if (reported !== undefined) return [{ text: warnOfLead(reported, isInRehearsal ? 0 : revision) }];
+  const text = reported && warnOfLead(reported, isInRehearsal ? 0 : revision);
+  if (text !== undefined) return [{ text }];
   if (lost === 0) return [];
   return [{ text: describeMissedWrites(lost) }];
 }

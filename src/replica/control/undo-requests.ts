@@ -121,7 +121,7 @@ export class UndoRequests implements UndoApi {
     const reported = isReceiving
       ? undefined
       : await readSourceRevision(this.#controller.store.current, promotion.source);
-    const lead = reported === undefined ? [] : warnOfLead(reported);
+    const lead = (reported && warnOfLead(reported)) ?? [];
     waiting.finishDryRun({
       cluster_id: formatId(promotion.source),
       destination: this.#controller.store.current.config.standbyPeers.join(),

@@ -82,9 +82,13 @@ export function describeLead(revision: number, replicated: number): string {
 }
 
 /** A dry run's warning about a source that responds, or last responded, only at its client ports. */
-export function warnOfLead({ revision, responds }: RevisionReport, replicated = 0): string {
+export function warnOfLead(
+  { revision, responds }: RevisionReport,
+  replicated = 0,
+): string | undefined {
+  if (!responds && revision <= replicated) return undefined;
   if (revision < replicated)
-    return `the primary was last seen at revision ${revision}, below the ${replicated} that has been replicated: if it was restored from a backup, a failover loses its writes since then`;
+    return `the primary is at revision ${revision}, below the ${replicated} that has been replicated: if it was restored from a backup, a failover loses its writes since then`;
   const lead = describeLead(revision, replicated);
   if (!responds)
     return `the primary was ${lead} when it last responded at a client port: a failover loses the writes that have not arrived`;

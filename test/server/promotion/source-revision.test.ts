@@ -13,6 +13,7 @@ import {
 import {
   readSourceRevision,
   SourceRevision,
+  warnOfLead,
 } from '../../../src/server/promotion/source-revision.ts';
 import { SOURCE_PROBE_MS } from '../../../src/server/promotion/source-wait.ts';
 import { storeRevision } from '../../../src/server/promotion/stored-revision.ts';
@@ -58,4 +59,11 @@ test('a stored revision counts for its cluster until replication catches up', as
   await seenRevision.write({ clusterId: 1n, revision: 90, atMs: Date.now() - 60_000 });
   await writeFile(join(dataDir, 'source-level'), '0');
   expect(await readSourceRevision(context, 1n)).toBeUndefined();
+});
+
+test('a dry run does not warn of a stored revision that has been replicated since', () => {
+  expect(warnOfLead({ revision: 3, responds: false }, 52)).toBeUndefined();
+  expect(warnOfLead({ revision: 52, responds: false }, 52)).toBeUndefined();
+  expect(warnOfLead({ revision: 53, responds: false }, 52)).toContain('1 revision ahead');
+  expect(warnOfLead({ revision: 3, responds: true }, 52)).toContain('restored from a backup');
 });
