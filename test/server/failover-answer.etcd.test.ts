@@ -1,6 +1,6 @@
 // @module-tag ci
 
-import { writeFileSync } from 'node:fs';
+import { readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -149,6 +149,8 @@ function fill(disk: SmallDisk): () => void {
 longTest("a full disk blocks a replica's failover", { tags: ['tmpfs'] }, async () => {
   using disk = SmallDisk.mount(600);
   const { source, syncer } = await replicating('replica', { dataDir: disk.dataDir });
+  // Otherwise, the removal of the seeding's snapshot would make room again.
+  await expect.poll(() => readdirSync(join(disk.dataDir, 'snapshot'))).toEqual([]);
   await kill(source);
   const free = fill(disk);
   await expectNo(syncer, /ENOSPC/);

@@ -71,6 +71,7 @@ const DEAD_SOURCE_ADVICE: Readonly<Record<Configuration, RegExp>> = {
 
 /** Alerts that depend on the load of the test machine. */
 const MACHINE_LOAD_ALERTS = ['EtcdSyncerSlowDisk', 'EtcdSyncerEventLoopStall'];
+const LOG_ALERTS = ['EtcdSyncerLogFull', 'EtcdSyncerLogGrowing'];
 const BACKLOG_ALERTS = ['EtcdSyncerStalled', 'EtcdSyncerLagging', 'EtcdSyncerNotReplicating'];
 
 const HEALTHY: Expected = {
@@ -158,7 +159,7 @@ const STATES: readonly State[] = [
             metrics: { source_connected: 1, log_full: 1 },
             logged: 'LOG_FULL',
             alerts: [
-              'EtcdSyncerLogFull',
+              ...LOG_ALERTS,
               ...(configuration === 'replica' ? ['EtcdSyncerMemberAbsent'] : []),
             ],
             laterAlerts: [...BACKLOG_ALERTS, 'EtcdSyncerDestinationRetries'],
@@ -175,7 +176,7 @@ const STATES: readonly State[] = [
     // The counters behind these alerts have increased since the previous scrape.
     expected: () => ({
       ...HEALTHY,
-      laterAlerts: ['EtcdSyncerLogFull', 'EtcdSyncerDestinationRetries'],
+      laterAlerts: [...LOG_ALERTS, 'EtcdSyncerDestinationRetries'],
     }),
   },
   {
@@ -197,7 +198,7 @@ const STATES: readonly State[] = [
       metrics: { source_connected: 0, log_full: 0 },
       alerts: ['EtcdSyncerNoSourceStream'],
       // A log whose entries are all confirmed is trimmed only after it has dropped one more append.
-      laterAlerts: ['EtcdSyncerLogFull'],
+      laterAlerts: LOG_ALERTS,
     }),
   },
 ];
