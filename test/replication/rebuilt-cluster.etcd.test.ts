@@ -1,10 +1,9 @@
 // @module-tag nightly
 
-import { readFileSync, rmSync } from 'node:fs';
-import { join } from 'node:path';
+import { rmSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
-import { until } from '../kit/until.ts';
+import { clusterIdAt } from '../kit/gateway.ts';
 import { REHEARSE, run, startPair, UNDO } from './rehearsal-kit.ts';
 
 const FAILOVER = ['promote', '--accept-loss'];
@@ -59,19 +58,19 @@ test.each(['--mode=mirror', '--mode=replica'])(
   async flag => {
     await using pair = await replicating(flag);
     await pair.command(REHEARSE);
+    const [endpoint = ''] = pair.standby.endpoints;
+    const former = await clusterIdAt(endpoint);
     // A mirror's service exits when it finds no checkpoint.
     if (flag === '--mode=mirror') await pair.syncer.kill();
     await rebuild(pair.standby, '--initial-cluster-token=other');
-    if (flag === '--mode=replica') {
-      // Once the service has stored the new member, the data directory no longer has the standby's ID there.
-      const [id = ''] = (await pair.standby.etcdctl(['member', 'list'])).split(',');
-      await until(
-        async () => readFileSync(join(pair.syncer.dataDir, 'members.json'), 'utf8').includes(id),
-        'the new member list',
-      );
-    }
-    for (const args of [DRY_RUN, UNDO, FAILOVER])
-      expect(await pair.command(args, 3)).toMatch(/was cluster \w+, but .* now leads? to cluster/);
+    const other = await clusterIdAt(endpoint);
+    const namesBoth = new RegExp(`cluster ${former}, but .* now leads? to cluster ${other}`);
+    // The service must still know the standby after it has seen the other cluster.
+    if (flag === '--mode=replica')
+      await pair.syncer.until(({ rehearsal }) => namesBoth.test(rehearsal?.undo_blocker ?? ''));
+    // A mirror's undo can continue at the other cluster, so it only lacks --cluster-id.
+    expect(await pair.command(UNDO, flag === '--mode=mirror' ? 2 : 3)).toMatch(namesBoth);
+    for (const args of [DRY_RUN, FAILOVER]) expect(await pair.command(args, 3)).toMatch(namesBoth);
   },
 );
 
