@@ -119,7 +119,10 @@ test("at the log's limit, the owner takes a base from its history and passes it 
   await succeed(pair, 'promote', '--rehearsal', '--yes');
   await untilProtected(other);
   await startWriting(source, 200, 100_000).done;
-  await untilReceived(other, source);
+  await untilReceived(other, source).catch(async (cause: unknown) => {
+    const status = JSON.stringify(await owner.status().catch(String));
+    throw new Error(`the owner passed no base on: ${status}\n${owner.output}`, { cause });
+  });
   await other.until(({ log_bytes = Infinity }) => log_bytes < 8 * 1024 ** 2);
   await owner.kill();
   await other.until(({ phase, source }) => phase === 'rehearsing' && source.connected === true);
