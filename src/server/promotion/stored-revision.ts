@@ -19,7 +19,7 @@ export async function storeRevision(
 
 /**
  * Ignores a revision from before replication last caught up, since the source may have been
- * restored to a lower one. Never rejects, because a failover must go on without it.
+ * restored to a lower one. Never rejects, because a failover must continue without it.
  */
 export async function readStoredRevision(
   { config: { dataDir }, logger }: Context,
