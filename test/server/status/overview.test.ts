@@ -46,6 +46,15 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     expect(overview?.standby_data.text).toBe("As of the rehearsal's start");
   });
 
+  test('a passive instance does not take its own lack of a connection for an outage', () => {
+    const overview = overviewIn('rehearsing', ({ source }) => ({
+      phase: 'standby',
+      source: { ...source, connected: false },
+    }));
+    expect(overview?.primary.state).toBe('good');
+    expect(overview?.source.note).toBeUndefined();
+  });
+
   test("only a mirror's untimed rehearsal is unfinished", () => {
     const { status, now } = recorded(mode, 'rehearsing', ({ rehearsal }) => ({
       rehearsal: { ...rehearsal!, failover_seconds: undefined },

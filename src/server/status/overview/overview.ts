@@ -98,7 +98,7 @@ function findPrimary(
         members.length > 0 &&
         members.every(({ state }) => state === 'down');
       const isSilent = hasLostSource(status) && status.source_serving === undefined;
-      const isLost = isDown || (situation !== 'passive' && isSilent);
+      const isLost = isDown || (status.phase !== 'standby' && isSilent);
       const isReversed = status.direction?.reversed ?? status.switchover?.reversed;
       const detail = sentences(
         isLost && !isOutageInVerdict(status) && 'It is not responding.',
