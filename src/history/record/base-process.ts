@@ -63,7 +63,8 @@ async function importSnapshot(
 }
 
 try {
-  setPriority(constants.priority.PRIORITY_LOW);
+  // At the lowest priority, a busy host would starve a base that a full log is waiting for.
+  setPriority(constants.priority.PRIORITY_BELOW_NORMAL);
 } catch {
   // A sandbox may forbid the call. The base is then made at normal priority.
 }
