@@ -23,19 +23,22 @@ import type {
   PromotionRequest,
 } from '../../server/promotion/types.ts';
 import { compareRevisions } from '../guards/revisions.ts';
-import { revisionWarnings } from './revisions.ts';
+import { revisionTarget, revisionWarnings, shouldRaiseRevision } from './revisions.ts';
 
 type Host = Pick<Context, 'config' | 'logger'>;
 
-interface OpenedPromotion {
+interface PlannedPromotion {
   readonly client: EtcdClient;
-  readonly checkpoint: Checkpoint;
   readonly facts: PromotionFacts;
   readonly request: PromotionRequest;
-  /** True if another process has opened it. Later operations may then have higher epochs. */
-  readonly wasOpen: boolean;
   /** Nothing is known then about how far the source got after the checkpoint. */
   readonly isStandbyOnly?: boolean;
+}
+
+interface OpenedPromotion extends PlannedPromotion {
+  readonly checkpoint: Checkpoint;
+  /** True if another process has opened it. Later operations may then have higher epochs. */
+  readonly wasOpen: boolean;
 }
 
 /**
@@ -68,10 +71,13 @@ export async function announcePrimary(
 /** For a dry run: warns if the promotion would leave the record closed. */
 export async function predictClosed(
   { config }: Host,
-  { client, facts, request }: Pick<OpenedPromotion, 'client' | 'facts' | 'request'>,
+  promotion: PlannedPromotion,
 ): Promise<readonly PromotionIssue[]> {
+  const { client, facts, request } = promotion;
   const isLow = revisionWarnings(facts, request).some(({ code }) => code === 'DEST_REVISION_LOW');
-  if (!isLow || request.rehearsal) return [];
+  const target = shouldRaiseRevision(facts, request) ? revisionTarget(facts, request) : 0;
+  const isUnsafe = isLow || lacksLead(promotion, Math.max(target, facts.destinationRevision));
+  if (!isUnsafe || request.rehearsal) return [];
   return (await hasKubernetesKeys(client, keyFilterOf(config))) ? [{ text: WOULD_CLOSE }] : [];
 }
 
@@ -92,9 +98,14 @@ async function writeRecord(context: Host, promotion: OpenedPromotion): Promise<P
   });
 }
 
-function mayReuseRevisions({ facts, request, isStandbyOnly = false }: OpenedPromotion): boolean {
-  if (revisionWarnings(facts, request).length > 0) return true;
+function mayReuseRevisions(promotion: OpenedPromotion): boolean {
+  const { facts, request } = promotion;
   return (
-    isStandbyOnly && compareRevisions(facts.revision, facts.destinationRevision).state !== 'high'
+    revisionWarnings(facts, request).length > 0 || lacksLead(promotion, facts.destinationRevision)
   );
+}
+
+/** Without an estimate of the outage, only a revision far above the source's is safe. */
+function lacksLead({ facts, isStandbyOnly = false }: PlannedPromotion, revision: number): boolean {
+  return isStandbyOnly && compareRevisions(facts.revision, revision).state !== 'high';
 }

@@ -30,7 +30,7 @@ import { RehearsalMarker } from '../../rehearsal/marker.ts';
 import { StandbyKeys } from '../../rehearsal/standby-keys.ts';
 import { LeaseScope } from '../../writer/leases/lease-scope.ts';
 import { deletePages, type Ttls } from '../../writer/leases/ttl-pages.ts';
-import { announcePrimary } from '../announce-primary.ts';
+import { announcePrimary, predictClosed } from '../announce-primary.ts';
 import { checkDestinationCompaction } from '../compaction-check.ts';
 import { warnIfCompacted } from '../kept-history.ts';
 import type { PromotionRevisions } from '../promotion-revisions.ts';
@@ -215,6 +215,9 @@ export class StandbyOnlyPromotion {
     await this.#assess(client, data, signal);
     if (this.#request.dryRun) {
       await this.#raiseIndex(client, signal);
+      const { facts } = this.#readiness;
+      const planned = { client, facts, request: this.#request, isStandbyOnly: true };
+      this.#recordWarnings = await predictClosed(this.#context, planned);
       return leases;
     }
     this.#requireReady();
