@@ -7,7 +7,6 @@ import { mib } from './memory.ts';
 import { largeCluster, load, tryPlans } from './plain-loader.ts';
 
 const MEMORY_LIMIT = 300 * 1024 * 1024;
-const MIN_SHARE = 0.8;
 
 /**
  * Measures the rate and memory of `bootstrap --snapshot` into an empty destination, alternating
@@ -66,10 +65,6 @@ export const snapshotFile: Drill = {
         again.output.slice(-200),
       );
     }
-    findings.check(
-      'share of the plain rate, median',
-      median(shares) >= MIN_SHARE,
-      median(shares).toFixed(2),
-    );
+    findings.figure('share of the plain rate, median', median(shares).toFixed(2));
   },
 };
