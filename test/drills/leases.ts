@@ -108,9 +108,11 @@ export const leases: Drill = {
       'all deletes to be seen',
       SETTLE_MS,
     );
-    findings.none(
-      'leases left',
-      (await reader.leaseClient.leaseLeases()).leases.map(l => l.ID),
+    // A lease is revoked after its keys are deleted. A longer wait would let it expire instead.
+    await until(
+      async () => (await reader.leaseClient.leaseLeases()).leases.length === 0,
+      'the last leases to be revoked',
+      TTL * 500,
     );
     findings.none('revoked out of order', destinationDeletes.outOfOrder(sourceDeletes));
     destinationDeletes.close();
