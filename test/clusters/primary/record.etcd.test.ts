@@ -93,6 +93,8 @@ longTest(
 
     await syncer.kill();
     await run(standby, `del ${RECORDS}`);
+    // A service that remembers a record leaves its loss to the operator, and writes nothing.
+    await rm(`${syncer.dataDir}/highest-epoch.json`);
     await standby.members[0]?.stop();
     standby.members[0]?.start(['--quota-backend-bytes=1']);
     syncer.start();
