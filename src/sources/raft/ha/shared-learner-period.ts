@@ -1,6 +1,7 @@
 import { isAboutDestination } from '../../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../../base/errors/errors.ts';
 import { retry } from '../../../base/util/retry.ts';
+import { SerialQueue } from '../../../base/util/serial-queue.ts';
 import type { Context } from '../../../config/context.ts';
 import { advertiseUrls } from '../../../config/own-urls.ts';
 import { followsFailback } from '../../../learner/membership/acquire-learner.ts';
@@ -58,6 +59,8 @@ export class SharedLearnerPeriod {
   readonly #options: ActivePeriod<Storage>;
   /** Aborted once this instance may no longer write the learner record. */
   readonly #handedOver = new AbortController();
+  /** Each update reads the learner record and writes it back, so two at once would lose one. */
+  readonly #updates = new SerialQueue();
   #storage: Storage | undefined;
 
   constructor(context: Context, options: ActivePeriod<Storage>) {
@@ -152,7 +155,7 @@ export class SharedLearnerPeriod {
    * Records that the learner was promoted to voter, so that no instance adds another automatically.
    */
   async recordPromoted(memberId: bigint): Promise<void> {
-    await recordLearnerPromoted(this.#recordOptions, memberId);
+    await this.#updates.run(() => recordLearnerPromoted(this.#recordOptions, memberId));
   }
 
   /** Records that the learner has caught up, which resets the backoff for adding the next one. */
@@ -160,11 +163,11 @@ export class SharedLearnerPeriod {
     const { logger } = this.#context;
     const signal = AbortSignal.any([this.signal, this.#handedOver.signal]);
     const what = 'record that the learner caught up';
-    retry(() => recordCaughtUp(this.#recordOptions), { logger, signal, what }).catch(
-      (error: unknown) => {
-        if (!signal.aborted) logger.info({ reason: errorText(error) }, `could not ${what}`);
-      },
-    );
+    const record = (): Promise<void> =>
+      this.#updates.run(() => recordCaughtUp(this.#recordOptions));
+    retry(record, { logger, signal, what }).catch((error: unknown) => {
+      if (!signal.aborted) logger.info({ reason: errorText(error) }, `could not ${what}`);
+    });
   }
 
   /**
@@ -177,7 +180,9 @@ export class SharedLearnerPeriod {
     const { term, vote } = log.hardState;
     const position = { index: log.lastIndex, term: log.lastTerm, hardTerm: term, vote };
     try {
-      await handOverLearner(this.#recordOptions, membership.memberId, position);
+      await this.#updates.run(() =>
+        handOverLearner(this.#recordOptions, membership.memberId, position),
+      );
     } catch (error) {
       logger.info({ reason: errorText(error) }, 'could not hand over the learner');
     }
