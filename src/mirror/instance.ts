@@ -197,7 +197,8 @@ export class MirrorInstance implements RoleWork {
   async deactivate(): Promise<void> {
     await this.#attempt?.stop();
     this.#attempt = undefined;
-    const activity = this.#activity;
+    // Only a session closes the data that came with the election, even if no role has used it.
+    const activity = this.election?.period === undefined ? this.#activity : this.#active;
     this.#activity = undefined;
     this.#isDeposed = false;
     // The last figures stay visible while the process exits.
