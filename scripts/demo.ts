@@ -13,7 +13,9 @@ import { demoFailover, FAILOVER_OPTIONS } from './demo-failover.ts';
 import { demoReplica } from './demo-replica.ts';
 import { demoUndo, KEEP_HISTORY } from './demo-undo.ts';
 
-const OPTIONS = [KEEP_HISTORY, ...FAILOVER_OPTIONS];
+/** A watch continues only above the primary's revision, which takes a busy machine longer to reach. */
+const BUMP_LIMIT = '--bump-limit=5m';
+const OPTIONS = [KEEP_HISTORY, ...FAILOVER_OPTIONS, BUMP_LIMIT];
 const started = Date.now();
 
 function print(text: string): void {
