@@ -44,7 +44,7 @@ test("the plan from the cluster's recent writes equals the plan from the history
   writeFileSync(segment, 'junk', { flag: 'r+' });
   // With --timeline, damage does not lead to a download.
   undo.push('--timeline=1');
-  expect(await succeed(...undo)).toBe(replayed);
+  expect(await succeed(...undo)).toBe(replayed.replace(/--endpoints=\S+/, '--timeline=1'));
   await succeed(...undo, '--apply');
   expect((await source.etcdctl(['get', '--prefix', ''])).replaceAll('\n', ' ')).toBe(
     '/app/leased good /app/z good /config good innocent stays ',

@@ -19,6 +19,8 @@ describe.each(await releasesForLongSuites(1))('etcd $version', programs => {
     const clusters = await EtcdCluster.startBoth(options, options);
     await using primary = clusters[0];
     await using standby = clusters[1];
+    // The probe that waits for a member to start may itself be logged as a rejected connection.
+    const loggedAtStart = primary.members[0]?.log().length;
     const { ca, cert, key } = pki.syncer;
     const flags = {
       dataDir: folder.dir,
@@ -51,6 +53,6 @@ describe.each(await releasesForLongSuites(1))('etcd $version', programs => {
     expect(await noticesAfter('k3s/apiaddresses', 'x')).toMatch(
       /k3s\/server\/token.*#k3s-and-rke2/,
     );
-    expect(primary.members[0]?.log()).not.toMatch(/rejected connection/);
+    expect(primary.members[0]?.log().slice(loggedAtStart)).not.toMatch(/rejected connection/);
   });
 });

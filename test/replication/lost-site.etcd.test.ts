@@ -52,9 +52,10 @@ test('replication resumes after a cut while no name server responds, and the ver
   await sites.line.heal();
   await pair.untilReplicated();
   await syncer.until(({ verdict }) => verdict?.code === 'DNS_FAILED');
-  expect((await syncer.status()).dns).toContainEqual(
-    expect.objectContaining({ name: 'a1.test', addresses: ['10.0.0.1'] }),
-  );
+  // The standby's name may fail first.
+  await expect
+    .poll(async () => (await syncer.status()).dns)
+    .toContainEqual(expect.objectContaining({ name: 'a1.test', addresses: ['10.0.0.1'] }));
   await sites.a.nameServer.reconnect();
   await syncer.until(({ verdict }) => verdict?.state === 'good');
 });
