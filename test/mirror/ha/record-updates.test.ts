@@ -6,7 +6,7 @@ const stored = vi.hoisted(() => ({ record: { memberId: 1n, fruitless: 1 } }));
 // A real server cannot be made to answer both reads before either write.
 vi.mock('../../../src/mirror/ha/learner-record.ts', () => ({
   readLearnerRecord: async () => ({ ...stored }),
-  writeLearnerRecord: async (_client, _key, _fence, record) => {
+  writeLearnerRecord: async (...[, , , record]: [never, never, never, typeof stored.record]) => {
     stored.record = record;
   },
 }));
