@@ -58,7 +58,7 @@ function runTable(table) {
     ({ what, file }) => only === undefined || what.includes(only) || file.includes(only),
   );
   const tests = [...new Set(rows.flatMap(row => row.tests))];
-  const before = firstFailure(tests);
+  const before = firstFailure(tests, { withErrors: true });
   if (before !== undefined) throw new Error(`tests fail without any mutation: ${before}`);
   const results = rows.map(row => {
     const caught = withMutation(
@@ -103,7 +103,7 @@ function withMutation({ what, file, search, replace }, act) {
 }
 
 /** The name of the first failing test, or undefined if all pass. */
-function firstFailure(tests) {
+function firstFailure(tests, { withErrors = false } = {}) {
   // Tests with servers run the compiled program.
   if (tests.some(name => name.endsWith('.etcd.test.ts')))
     execFileSync(process.execPath, [join(copy, 'scripts', 'build.mjs')], { stdio: 'pipe' });
@@ -121,7 +121,9 @@ function firstFailure(tests) {
   const { testResults } = JSON.parse(readFileSync(output, 'utf8'));
   for (const { name, assertionResults } of testResults) {
     const failed = assertionResults.find(({ status }) => status === 'failed');
-    if (failed !== undefined) return `${relative(copy, name)}: ${failed.fullName}`;
+    if (failed === undefined) continue;
+    const title = `${relative(copy, name)}: ${failed.fullName}`;
+    return withErrors ? [title, ...failed.failureMessages].join('\n') : title;
   }
   // A file that fails to load does not show that any of its tests would catch the bug.
   const errors = testResults.flatMap(({ name, message }) =>
