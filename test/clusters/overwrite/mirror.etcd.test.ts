@@ -146,7 +146,8 @@ describe('the guard in mirror mode', () => {
     await run(source, 'put shared 1');
     syncer.start();
     await syncer.caughtUp();
-    await syncer.kill();
+    // A SIGKILL could precede the state's first commit, which leaves the directory as good as new.
+    await syncer.kill('SIGTERM');
     await command(['promote', '--accept-loss', '--standby-only']);
     await run(standby, 'put shared 2');
     const prune = ['run', '--on-nonempty=prune'];
