@@ -83,7 +83,7 @@ export const RETURNED = 'the old primary has been confirmed as the primary again
 /** Begins the warning about a record that could not be read. */
 export const IF_KUBERNETES = 'if this cluster serves Kubernetes, ';
 export const WOULD_CLOSE =
-  'these revisions are unsafe for Kubernetes, so gateways would forward no clients until you have stopped all API servers and confirmed the new primary';
+  'this promotion is unsafe for Kubernetes, so gateways would forward no clients until you have stopped all API servers and confirmed the new primary';
 
 /** Names both clusters, since the other may be down, and the primary may have no record or several. */
 export function confirmationCommand({ primary, standby }: Roles): string {

@@ -15,6 +15,7 @@ import { requestId } from '../../learner/membership/request-id.ts';
 import { countWrites } from '../../learner/node/late-writes.ts';
 import {
   jumpToCover,
+  mayMislead,
   planSkip,
   type SkipOptions,
   type SkipPlan,
@@ -386,8 +387,7 @@ export class PromotableStandby implements Promotable {
       ? { keepWatches: kept !== 'none' }
       : { keepWatches, skipCompaction, reportedRevision };
     const plan = isSourceLost ? await this.planSkip(options, signal) : undefined;
-    if (plan !== undefined && (kept !== 'none' || plan.excess > 0))
-      await this.#announcement.markMisleading();
+    if (plan !== undefined && mayMislead(plan, options)) await this.#announcement.markMisleading();
     await this.#session.node.promotion.end(
       plan?.written ?? 0,
       AbortSignal.any([signal, this.#session.ended]),

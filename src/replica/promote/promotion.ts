@@ -4,11 +4,13 @@ import type { Logger } from '../../base/logger.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { formatCount } from '../../base/util/units.ts';
 import { type AlarmName, SOURCE_WAS_FULL, warnOfAlarm } from '../../clusters/alarms.ts';
+import { WOULD_CLOSE } from '../../clusters/primary/record.ts';
 import { findNotServing, type NotServing, waitLimitMs } from '../../clusters/serving.ts';
 import type { Promotion } from '../../server/promotion/queue.ts';
 import { kubernetesRefusal, MAY_KEEP_LOST_WRITES } from '../../server/promotion/skip-compaction.ts';
 import {
   COST_OF_JUMP,
+  mayMislead,
   RATE_MARGIN,
   type SkipEffect,
   type SkipPlan,
@@ -287,11 +289,7 @@ export class ReplicaPromotion implements Promotion {
           const read = (): Promise<number> => orAborted(standby.standbyRevision(signal), signal);
           if (!this.#drain.isSourceReachable) {
             await this.#readRevision(read);
-            if (!this.request.rehearsal)
-              this.#skipPlan = await standby.planSkip(
-                { ...this.request, reportedRevision: this.#reported?.revision },
-                signal,
-              );
+            if (!this.request.rehearsal) await this.#predictSkip(signal);
           }
           await this.#checkAlarm(signal);
           this.#extraWarnings.push(...(await compactionWarnings));
@@ -336,6 +334,16 @@ export class ReplicaPromotion implements Promotion {
       if (!standby.hasEndedReplication) this.#step = 'refused';
       logger.warn({ code: this.#error.code, reason: this.#error.message }, 'promotion failed');
     }
+  }
+
+  /** For the dry run of a failover. */
+  async #predictSkip(signal: AbortSignal): Promise<void> {
+    const { standby } = this.#options;
+    const options = { ...this.request, reportedRevision: this.#reported?.revision };
+    this.#skipPlan = await standby.planSkip(options, signal);
+    // --skip-compaction has already been refused for Kubernetes.
+    if (options.skipCompaction || !mayMislead(this.#skipPlan, options)) return;
+    if (await standby.hasKubernetesData(signal)) this.#extraWarnings.push(WOULD_CLOSE);
   }
 
   /** The first request runs beside the wait for the source's commit index, and so delays nothing. */

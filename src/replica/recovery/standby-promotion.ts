@@ -8,6 +8,7 @@ import { formatCount } from '../../base/util/units.ts';
 import { SOURCE_WAS_FULL, warnOfAlarm } from '../../clusters/alarms.ts';
 import { WOULD_FREE_QUOTA } from '../../clusters/free-quota.ts';
 import { remainingGrace, suggestGrace } from '../../clusters/inherited-leases/grace.ts';
+import { WOULD_CLOSE } from '../../clusters/primary/record.ts';
 import { findNotServing, type NotServing, waitLimitMs } from '../../clusters/serving.ts';
 import type { Context } from '../../config/context.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
@@ -237,7 +238,7 @@ export class ReplicaStandbyPromotion {
       this.#warnings.add(MAY_KEEP_LOST_WRITES);
     }
     this.#warnOfUnknowns(survey);
-    if (this.#request.dryRun) return await this.#inspect(survey, signal);
+    if (this.#request.dryRun) return await this.#inspect(survey, clientPorts, signal);
     const successor = await this.#prepare(survey, clientPorts, signal);
     if (successor !== undefined) this.#beginGrace();
     if (successor === undefined) await this.#finishRemovals(survey, signal);
@@ -291,7 +292,11 @@ export class ReplicaStandbyPromotion {
     if (isLed) throw this.#ledElsewhere();
   }
 
-  async #inspect(survey: Survey, signal: AbortSignal): Promise<void> {
+  async #inspect(
+    survey: Survey,
+    clientPorts: ClientPortsOptions,
+    signal: AbortSignal,
+  ): Promise<void> {
     const { ports, responding } = survey;
     await this.#requireStandbyLog(survey, signal);
     const { values } = await settle(responding.map(member => ports.revisionAt(member, signal)));
@@ -303,6 +308,9 @@ export class ReplicaStandbyPromotion {
     const cost = warnOfEntries(written);
     if (cost !== undefined) this.#warnings.add(cost);
     if (jump > 0 || !this.#keepsWatches) await this.#checkSnapshotFolder();
+    if (!this.#request.keepWatches) return;
+    if (await detectKubernetesOffline(this.#context, clientPorts, signal))
+      this.#warnings.add(WOULD_CLOSE);
   }
 
   async #requireStandbyLog(survey: Survey, signal: AbortSignal): Promise<void> {

@@ -87,6 +87,11 @@ export function planSkip(lost: number, options: SkipOptions, size: StandbySize):
   return { written, jump, excess: Math.max(0, lost - written - jump) };
 }
 
+/** True if clients may keep revisions or watches of the source after such a failover. */
+export function mayMislead({ excess }: SkipPlan, options: SkipOptions): boolean {
+  return excess > 0 || options.keepWatches === true || options.skipCompaction === true;
+}
+
 /** Returns what a snapshot that is sent now should skip, to be ahead when clients can switch. */
 export function jumpToCover({ rate, seconds }: Outage): number {
   return Math.min(MAX_JUMP, estimateLostRevisions(rate, seconds + SNAPSHOT_ALLOWANCE_SECONDS));

@@ -217,7 +217,9 @@ describe.each(['--mode=mirror', '--mode=replica', '--source=watch'])('with %s', 
         // A mirror's --standby-only is unsafe by itself, since it cannot estimate the outage.
         const unsafe = isReplica ? ['--keep-watches'] : extra.length > 0 ? [] : ['--bump-limit=0'];
         const failover = [...FAILOVER, ...extra, ...unsafe];
-        if (!isReplica) expect(await command([...failover, '--dry-run'])).toContain(WOULD_CLOSE);
+        if (isReplica)
+          expect(await command([...FAILOVER, ...extra, '--dry-run'])).not.toContain(WOULD_CLOSE);
+        expect(await command([...failover, '--dry-run'])).toContain(WOULD_CLOSE);
         const output = await command(failover);
         expect(await decideAt(standby)).toMatchObject({ primary: 'destination', isOpen: false });
         // With a former partner's record, the lost cluster's ID no longer follows from the records.
