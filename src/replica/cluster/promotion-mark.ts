@@ -60,8 +60,14 @@ export function encodePromotionMark(
 }
 
 /** A name that can be told from an instance's earlier marks. The leading 0 is not one of the steps. */
-export function numberedMark(source: bigint, number: number): string {
+export function numberedMark(source: bigint, number: number | bigint): string {
   return `${virtualName(source, 0)}${number}${PROMOTING_SUFFIX}`;
+}
+
+/** Marks a virtual member that does not lead. Names must differ for a new member's --initial-cluster. */
+export function encodeFollowerMark({ id }: Member, source: bigint): Uint8Array {
+  const name = numberedMark(source, id);
+  return encodeMemberAttrSet({ requestId: requestId(id), memberId: id, name, clientUrls: [] });
 }
 
 export function hasPromotionMark(members: readonly Member[]): boolean {

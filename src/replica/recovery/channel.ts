@@ -23,7 +23,7 @@ export type MessageFields = Partial<Message> & Pick<Message, 'type'>;
  */
 export class Channel implements Disposable {
   readonly survey: Survey;
-  /** The last virtual member to be removed. An instance is also least likely to be using it. */
+  /** Normally the last virtual member to be removed. An instance is also least likely to use it. */
   readonly self: Member;
   readonly signal: AbortSignal;
   /** See `catchUpProgress`. */

@@ -19,6 +19,7 @@ import type { PromotionRequest } from '../../server/promotion/types.ts';
 import { peerHeaders } from '../../transport/peer-http.ts';
 import { PEER_VERSION } from '../../transport/post-message.ts';
 import {
+  encodeFollowerMark,
   encodeStandbyOnlyMark,
   hasPromotionMark,
   type StandbyOnlyMark,
@@ -127,7 +128,13 @@ export class StandbyPreparation {
       this.mayMislead &&
         (await detectKubernetes(this.#context, this.#options.clientPorts, leader.signal)),
     );
-    return await leader.commit([txnAsRoot(txn, this.#requestId()), this.#encodeMark('releasing')]);
+    // If the real members change during the removals, another virtual member may be the last to go.
+    const others = voters.virtual.filter(({ id }) => id !== leader.channel.self.id);
+    return await leader.commit([
+      ...others.map(other => encodeFollowerMark(other, this.#source)),
+      txnAsRoot(txn, this.#requestId()),
+      this.#encodeMark('releasing'),
+    ]);
   }
 
   async #skipAndReset(from: number, wasResetBegun: boolean): Promise<void> {

@@ -394,7 +394,7 @@ export class ReplicaStandbyPromotion {
     await this.#finishRemovals(survey, signal);
   }
 
-  /** Finishes an instance's promotion. If that was to begin a rehearsal, no test has run yet. */
+  /** Finishes another process's promotion. If that was to begin a rehearsal, no test has run yet. */
   async #finishRemovals(survey: Survey, signal: AbortSignal): Promise<void> {
     if (this.#request.dryRun) return;
     await this.#release(survey, signal);

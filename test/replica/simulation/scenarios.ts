@@ -16,6 +16,7 @@ import { crashPointsOf, OPERATIONS } from './plan.ts';
 import { insist, launch, RELEASE, STANDBY_ONLY } from './recovery.ts';
 import { QUIET_MS } from './rehearsal.ts';
 import { Resizer } from './resize.ts';
+import { RESIZED_RECOVERY } from './resized-recovery.ts';
 import { BEGIN, randomSchedule } from './schedule.ts';
 import { type SleepPoint, sleepThroughOperations } from './sleeper.ts';
 import { SLOW_MEMBERS } from './slow-members.ts';
@@ -91,6 +92,7 @@ export const SCENARIOS = {
   'lost-member': loseMemberForGood,
 
   ...SLOW_MEMBERS,
+  ...RESIZED_RECOVERY,
 
   'forgotten-removals': async (world: World): Promise<void> => {
     const { operator } = await setUp(world, 1, 1, 3);

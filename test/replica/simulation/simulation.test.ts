@@ -82,6 +82,8 @@ const TITLES: Readonly<Record<Name, string>> = {
   'standby-only-killed': 'a standby-only promotion survives a kill at each step, and its instance',
   'standby-only-while-seeding': 'a learner gets no snapshot that a promotion could contradict',
   'standby-only-twice': 'of two standby-only promotions at once, one gives way',
+  'standby-only-while-growing':
+    'a standby-only promotion can be repeated if a member was added during its removals',
   'standby-only-unknown-to-one':
     'instances wait for a standby-only promotion that one member has missed',
   'standby-only-beside-failover':
