@@ -2,8 +2,10 @@ import { errorText } from '../../base/errors/errors.ts';
 import type { Member } from '../../base/model/changes.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
+import { standbyAdvertiseUrls } from '../../config/own-urls.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toId } from '../../etcd/client/int64.ts';
+import { hasUrl } from '../../learner/membership/source-members.ts';
 import { isSameEnding } from '../core/ending.ts';
 import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/client-ports.ts';
 import { readRecordedClusters, readRecordSummary, writeRecord } from '../records/leader-record.ts';
@@ -59,8 +61,12 @@ export async function importPromotionKey(
     );
   // A new data directory may be on another host, where the old URLs do not lead.
   const isSameHost = (await context.config.dataDir.identity.read()) !== undefined;
+  // An instance that has only been passive has no identity, and may have too few URLs for an undo.
+  const ownUrls = standbyAdvertiseUrls(context.config);
+  const needsOthersUrls =
+    ownUrls.length <= options.members.length && virtualUrls.some(url => hasUrl(ownUrls, url));
   await storePromotionFacts(context, stored => ({
-    ...(isSameHost && { virtualUrls }),
+    ...((isSameHost || (context.config.ha && needsOthersUrls)) && { virtualUrls }),
     ...(commonRevision > 0 && {
       commonRevision: Math.max(0, commonRevision - (stored.uncommittedEntries ?? 0)),
     }),
