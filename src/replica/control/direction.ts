@@ -97,7 +97,13 @@ export class Direction {
     const undo = options.purpose === 'rehearse' ? store.record.undo : undefined;
     this.protection =
       undo?.promotion &&
-      new Protection(context, undo.promotion, undo.owner, () => store.record.undo);
+      new Protection(
+        context,
+        undo.promotion,
+        undo.owner,
+        () => store.record.undo,
+        options.instances,
+      );
   }
 
   /** Available after the `starting` role, like `instance`. */

@@ -397,6 +397,7 @@ export class HaInstance implements Instance {
     const learner = await replaceLearner(this.#context, {
       source,
       clusterId,
+      instances: this.#instances,
       formerId,
       lostId: this.#lostLearner,
       signal,

@@ -16,11 +16,13 @@ import type { SourceAccess } from '../../learner/membership/source-access.ts';
 import { listMembers, ownMember, removeMember } from '../../learner/membership/source-members.ts';
 import { refuseIfLeft } from '../../storage/data-dir/left-learner.ts';
 import { verifyPeerUrls } from '../../transport/verify-peer-urls.ts';
+import type { InstanceList } from '../records/instance-list.ts';
 import { switchoverFile } from '../records/switchover-record.ts';
 
 interface ReplaceLearnerOptions {
   readonly source: SourceAccess;
   readonly clusterId: bigint;
+  readonly instances: InstanceList;
   /** The learner in the leader's record. Its instance may have other URLs by now. */
   readonly formerId: bigint | undefined;
   /** This instance's learner, if it has acknowledged entries that the local log lacks. */
@@ -72,6 +74,7 @@ async function removeOtherLearners(
   {
     source: { http, peerTls: tls },
     clusterId,
+    instances,
     formerId,
     lostId,
     beforeChange,
@@ -85,7 +88,8 @@ async function removeOtherLearners(
   // A learner at this instance's URL may also be from a lost data directory.
   const atOwnUrl = ownMember(listed.members, peerUrls)?.id;
   const identity = await config.dataDir.identity.read();
-  const reported = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
+  const stored = Object.values((await config.dataDir.learnerUrls.read()) ?? {}).flat();
+  const reported = [...stored, ...instances.learnerUrls];
   const formerUrls = listed.members.find(({ id }) => id === formerId)?.peerUrls ?? [];
   const { last, undo } = (await switchoverFile(config.dataDir).read()) ?? {};
   // The instance that reversed the direction may not have been seen in the new one yet.

@@ -15,6 +15,7 @@ const MAX_URLS = 16;
 export class InstanceList {
   readonly #file: AtomicFile<readonly string[]>;
   readonly #writes = new SerialQueue();
+  readonly #learnerUrls = new Map<string, readonly string[]>();
   #urls: readonly string[] = [];
 
   constructor(dataDir: DataDir) {
@@ -30,6 +31,18 @@ export class InstanceList {
 
   get urls(): readonly string[] {
     return this.#urls;
+  }
+
+  /**
+   * The peer URLs that instances have told this process for their learners. learner-urls.json may
+   * lack them, because it is not updated while the standby has no virtual members.
+   */
+  get learnerUrls(): readonly string[] {
+    return [...this.#learnerUrls.values()].flat();
+  }
+
+  noteLearner(instanceUrl: string, peerUrls: readonly string[]): void {
+    this.#learnerUrls.set(instanceUrl, peerUrls);
   }
 
   /** Throws DATA_DIR. */

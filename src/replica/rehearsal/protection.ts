@@ -15,6 +15,7 @@ import { formatId } from '../../transport/peer-http.ts';
 import { Feed } from '../ha/feed.ts';
 import { FeedFollower } from '../ha/follower.ts';
 import { isMarkedPromoted, markStandbyPromoted } from '../records/end-markers.ts';
+import type { InstanceList } from '../records/instance-list.ts';
 import { endingOf, type PromotionToUndo, type UndoRecord } from '../records/undo-record.ts';
 import { Base } from './base.ts';
 import type { BaseOffer } from './base-route.ts';
@@ -48,6 +49,7 @@ export class Protection {
   readonly #promotion: PromotionToUndo;
   readonly #owner: UndoRecord['owner'];
   readonly #currentRecord: () => UndoRecord | undefined;
+  readonly #instances: InstanceList;
   #parts: Parts | undefined;
 
   constructor(
@@ -55,11 +57,13 @@ export class Protection {
     promotion: PromotionToUndo,
     owner: UndoRecord['owner'],
     currentRecord: () => UndoRecord | undefined,
+    instances: InstanceList,
   ) {
     this.#context = context;
     this.#promotion = promotion;
     this.#owner = owner;
     this.#currentRecord = currentRecord;
+    this.#instances = instances;
     this.reserves = new Reserves(context, () => this.#parts?.storage.snapshots.find()?.file);
   }
 
@@ -175,6 +179,7 @@ export class Protection {
         storage,
         promotion,
         feed,
+        instances: this.#instances,
         isOutdated,
         signal,
       });

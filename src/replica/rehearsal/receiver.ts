@@ -15,6 +15,7 @@ import type { Storage } from '../../storage/data-dir/storage.ts';
 import { isVirtual } from '../cluster/standby-cluster.ts';
 import type { Feed } from '../ha/feed.ts';
 import { replaceLearner } from '../ha/replace-learner.ts';
+import type { InstanceList } from '../records/instance-list.ts';
 import type { PromotionToUndo } from '../records/undo-record.ts';
 
 const VERIFY_MS = 5_000;
@@ -25,6 +26,7 @@ interface ReceiverOptions {
   readonly storage: Storage;
   readonly promotion: PromotionToUndo;
   readonly feed: Feed;
+  readonly instances: InstanceList;
   /** Asks the standby whether this instance has missed the rehearsal's end. */
   readonly isOutdated: () => Promise<boolean>;
   readonly signal: AbortSignal;
@@ -88,13 +90,19 @@ export class Receiver {
   }
 
   async #join(): Promise<LearnerMembership> {
-    const { source, promotion, signal } = this.#options;
+    const { source, promotion, instances, signal } = this.#options;
     const formerId = promotion.learner || undefined;
     await requireKnownLearner(this.#context, formerId, signal);
     const beforeChange = (): Promise<void> => this.#waitWhileOutdated();
     if (this.#mayReplace) {
       const ids = { clusterId: promotion.source, formerId, lostId: this.#lostId };
-      return await replaceLearner(this.#context, { source, ...ids, beforeChange, signal });
+      return await replaceLearner(this.#context, {
+        source,
+        instances,
+        ...ids,
+        beforeChange,
+        signal,
+      });
     }
     return await acquireLearner(this.#context, source, {
       signal,

@@ -6,7 +6,7 @@ import { SerialQueue } from '../../base/util/serial-queue.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import type { Context } from '../../config/context.ts';
 import { openRemote, type RunningSyncer } from '../../server/admin-client.ts';
-import { URL_TEXT } from '../cluster/instance-info.ts';
+import { INSTANCE_INFO, URL_TEXT } from '../cluster/instance-info.ts';
 import { RECORD_TEXT } from '../records/switchover-record.ts';
 
 export const SYNC_PATH = '/ha/switchover';
@@ -34,6 +34,8 @@ export const SYNC_MESSAGE = z.object({
   isPromoted: z.boolean().optional(),
   /** The URLs that the sender offers for the virtual members of the next switchover. */
   virtualUrls: z.array(URL_TEXT).max(64),
+  /** The peer URLs of the sender's learner. Older releases omit them. */
+  learnerUrls: INSTANCE_INFO.shape.learnerUrls.optional(),
   /** In requests during a claim or promotion: the leader's record for the new direction. */
   leaderRecord: z.string().optional(),
 });

@@ -1,7 +1,7 @@
 import { RequestError, readJson, replyJson } from '../../base/http/reply.ts';
 import { Condition } from '../../base/util/condition.ts';
 import { pause } from '../../base/util/pause.ts';
-import { instanceUrl } from '../../config/own-urls.ts';
+import { advertiseUrls, instanceUrl } from '../../config/own-urls.ts';
 import type { Route } from '../../server/http/routes.ts';
 import type { ModeContext } from '../../server/mode.ts';
 import { otherClusters } from '../../server/same-clusters.ts';
@@ -202,6 +202,7 @@ export class SwitchoverSync {
       isReady: this.#host.isReady(),
       isPromoted: this.#host.isPromoted(),
       virtualUrls: [...this.#host.virtualUrls()],
+      learnerUrls: [...advertiseUrls(this.#context.config)],
     };
   }
 
@@ -258,6 +259,7 @@ export class SwitchoverSync {
     if (reason !== undefined)
       throw new RequestError(409, errors.record(otherClusters(message.url, reason)).message);
     for (const side of SIDES) clusters.hint(side, message.clusters?.[side]?.peerUrls ?? []);
+    this.#instances.noteLearner(message.url, message.learnerUrls ?? []);
   }
 
   async #receive(message: SyncMessage): Promise<void> {
