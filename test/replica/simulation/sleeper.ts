@@ -8,7 +8,7 @@ import type { Stage } from './schedule.ts';
 import type { Cluster } from './world.ts';
 
 /** Long enough for a takeover, and for any operation that the instance begins. */
-const ALONE_MS = 15_000;
+export const ALONE_MS = 15_000;
 const CATCH_UP_MS = 3_000;
 
 export const SLEEP_POINTS = ['rehearsal', 'undo', 'own undo', 'failover', 'replication'] as const;
@@ -57,6 +57,8 @@ export async function sleepThroughOperations(
     const isKnown = (id: bigint): boolean => learners.includes(id);
     assert(learnersIn(world.clusters).every(isKnown), `${sleeper.name} has added a learner`);
   }
+  // The undo of the current rehearsal is no repeated step, so the invariants must follow it.
+  if (last === 'rehearsal' && status?.phase === 'rehearsing') invariants.sleeper = undefined;
   const commands = suggestedCommands(status);
   if (commands.length > 0) await operator.obey(sleeper, dice.pick(commands));
   // The guard must also hold against an operator who does not ask `status`.
@@ -91,7 +93,7 @@ async function reach(stage: Stage, point: SleepPoint): Promise<void> {
   await world.sleep(3_000);
 }
 
-function setAbsent(instance: Instance, isAbsent: boolean): void {
+export function setAbsent(instance: Instance, isAbsent: boolean): void {
   instance.isDisabled = instance.isAbsent = isAbsent;
   if (!isAbsent) instance.start();
   else if (instance.isUp) instance.crash();
