@@ -11,6 +11,7 @@ import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
 import { loseMemberForGood } from './lost-member.ts';
 import { Disk } from './machine/disk.ts';
+import { MISSED_REHEARSAL } from './missed-rehearsal.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
 import { insist, launch, RELEASE, STANDBY_ONLY } from './recovery.ts';
@@ -717,6 +718,7 @@ export const SCENARIOS = {
   'asleep-until-failover': (world: World) => sleepThrough(world, 'rehearsal', 'failover'),
   'asleep-in-undo': (world: World) => sleepThrough(world, 'own undo', 'failover'),
   'asleep-until-rehearsal': (world: World) => sleepThrough(world, 'rehearsal', 'rehearsal'),
+  ...MISSED_REHEARSAL,
 
   'undo-seeding-unknown-to-one': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2, 1, 3);

@@ -54,6 +54,8 @@ const TITLES: Readonly<Record<Name, string>> = {
   'two-failbacks-at-once': 'two instances never both begin a failback',
   'second-failback': 'a plan is refused if the direction changes meanwhile',
   'crash-before-rehearsal-record': 'an interrupted rehearsal is never reported as a promotion',
+  'missed-rehearsal-failover': 'an instance that has missed the start of a rehearsal can fail over',
+  'missed-rehearsal-learner': "a rehearsal's returning owner replaces its successor's learner",
   'undo-seeding-unknown-to-one':
     "an undo saves the writes that a successor's second attempt has let through",
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',
