@@ -55,7 +55,7 @@ export async function loseMemberForGood(world: World): Promise<void> {
   const member = lose();
   for (const deadlineMs = world.now + RECOVERY_MS; !(await isServing(world, operator)); ) {
     assert(world.now < deadlineMs, `the ${operation} does not end without ${member.name}`);
-    operator.stopInstanceWithoutSnapshot();
+    await operator.finishWithoutSnapshot();
   }
   members.push(member);
   member.start();

@@ -3,7 +3,7 @@ import { call } from '../../../src/base/http/client.ts';
 import type { SuggestedCommand } from '../../kit/suggested-commands.ts';
 import { ADMIN_TOKEN } from './edge/unused.ts';
 import { writesOf } from './etcd/applied-state.ts';
-import { type Instance, recordOn } from './instance.ts';
+import { DATA_DIR, type Instance, recordOn } from './instance.ts';
 import { isHalfPromoted } from './invariants.ts';
 import { insist, STANDBY_ONLY } from './recovery.ts';
 import type { Cluster, World } from './world.ts';
@@ -98,7 +98,7 @@ export class Operator {
     const world = this.#world;
     const isHealthy = (): boolean => this.#findProblem() === undefined;
     for (const deadlineMs = world.now + timeoutMs; world.now < deadlineMs; ) {
-      this.stopInstanceWithoutSnapshot();
+      await this.finishWithoutSnapshot();
       await this.#finishHalfPromotion();
       await this.#failBackIfPromoted();
       await this.#confirmCleanup();
@@ -112,15 +112,23 @@ export class Operator {
     return this.#findProblem() ?? 'writes do not reach every member';
   }
 
-  /** See "Limits" in docs/high-availability.md. */
-  stopInstanceWithoutSnapshot(): void {
-    const { instances, console } = this.#world;
-    for (const instance of instances) {
-      if (!/ENOENT.*standby-snapshot/.test(instance.status?.promotion?.error?.message ?? ''))
-        continue;
-      this.#world.note('stopped for lack of the snapshot', instance);
-      instance.crash();
-      console.after(5_000, () => instance.isUp || instance.start());
+  /** See "A takeover during the snapshot" in docs/reference/promotion.md. */
+  async finishWithoutSnapshot(): Promise<void> {
+    const world = this.#world;
+    const stalled = this.instances.find(lacksResetSnapshot);
+    if (stalled === undefined) return;
+    const standby = world.otherThan(this.#sourceOf(stalled));
+    if (standby.members.every(({ requests }) => requests.hasPublished)) return;
+    world.note('stopped for lack of the snapshot', stalled);
+    const enabled = this.instances.filter(({ isDisabled }) => !isDisabled);
+    for (const instance of enabled) {
+      instance.isDisabled = true;
+      if (instance.isUp) instance.crash();
+    }
+    await insist(world, STANDBY_ONLY, standby);
+    for (const instance of enabled) {
+      instance.isDisabled = false;
+      instance.start();
     }
   }
 
@@ -213,4 +221,10 @@ export class Operator {
     this.#world.note(`${route} ${error ? 'refused' : 'accepted'}`, instance, error?.message);
     return error?.message;
   }
+}
+
+function lacksResetSnapshot({ status, disk }: Instance): boolean {
+  const error = status?.promotion?.error?.message ?? '';
+  const hasFile = disk.entries.has(`${DATA_DIR}/standby-snapshot.db`);
+  return !hasFile && /could not install the snapshot.*--standby-only/.test(error);
 }

@@ -21,6 +21,7 @@ import { RESIZED_RECOVERY } from './resized-recovery.ts';
 import { BEGIN, randomSchedule } from './schedule.ts';
 import { type SleepPoint, sleepThroughOperations } from './sleeper.ts';
 import { SLOW_MEMBERS } from './slow-members.ts';
+import { WATCH_RESET } from './watch-reset.ts';
 import type { World } from './world.ts';
 
 /** Scripts for orders of events that random schedules rarely produce, or cannot judge. */
@@ -94,6 +95,7 @@ export const SCENARIOS = {
 
   ...SLOW_MEMBERS,
   ...RESIZED_RECOVERY,
+  ...WATCH_RESET,
 
   'forgotten-removals': async (world: World): Promise<void> => {
     const { operator } = await setUp(world, 1, 1, 3);

@@ -52,7 +52,7 @@ export const BEGIN: Readonly<Record<Operation, (stage: Stage) => Promise<void>>>
   'promotion during a resize': async (stage: Stage): Promise<void> => {
     // The change waits for the promotion, which may wait for the operator.
     const assist = (event: string): void => {
-      if (event === 'change requested') stage.operator.stopInstanceWithoutSnapshot();
+      if (event === 'change requested') void stage.operator.finishWithoutSnapshot();
     };
     stage.world.listeners.add(assist);
     await promoteWhileResizing(stage.world, () => promoteSomehow(stage));

@@ -27,6 +27,10 @@ const TITLES: Readonly<Record<Name, string>> = {
   'slow-loading': 'a failover in a rehearsal, and its failback, wait for members that load slowly',
   'slow-undo': 'an undo waits for a backlog, and completes only when the members serve',
   'slow-standby-only': 'a standby-only promotion waits for a snapshot that loads for minutes',
+  'reset-after-restart': 'members that restart get the saved snapshot that cancels their watches',
+  'reset-after-takeover': 'a successor saves the snapshot that cancels watches again',
+  'reset-after-takeover-and-restart':
+    'a successor that cannot save the snapshot again names a command that finishes the failover',
   'forgotten-removals': 'a failover with one member down survives a crash of the other two',
   'early-rollback': 'a rollback rules out the virtual members that were not added yet',
   'stale-rollback': 'a rollback from an old data directory cannot revive a claimed source',

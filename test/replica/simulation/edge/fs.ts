@@ -226,6 +226,6 @@ export function statfs(path: string): Promise<{ bavail: number; bsize: number }>
   });
 }
 
-export function existsSync(): boolean {
-  return false;
+export function existsSync(path: string): boolean {
+  return currentHost().disk.entries.has(path);
 }
