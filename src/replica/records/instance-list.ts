@@ -43,6 +43,8 @@ export class InstanceList {
 
   noteLearner(instanceUrl: string, peerUrls: readonly string[]): void {
     this.#learnerUrls.set(instanceUrl, peerUrls);
+    for (const oldest of [...this.#learnerUrls.keys()].slice(0, -MAX_URLS))
+      this.#learnerUrls.delete(oldest);
   }
 
   /** Throws DATA_DIR. */
