@@ -19,7 +19,7 @@ import { QUIET_MS } from './rehearsal.ts';
 import { Resizer } from './resize.ts';
 import { RESIZED_RECOVERY } from './resized-recovery.ts';
 import { BEGIN, randomSchedule } from './schedule.ts';
-import { type SleepPoint, sleepThroughOperations } from './sleeper.ts';
+import { type SleepPoint, sleepThroughOperations, sleepWithOnlyCopy } from './sleeper.ts';
 import { SLOW_MEMBERS } from './slow-members.ts';
 import { WATCH_RESET } from './watch-reset.ts';
 import type { World } from './world.ts';
@@ -720,6 +720,10 @@ export const SCENARIOS = {
   'asleep-until-failover': (world: World) => sleepThrough(world, 'rehearsal', 'failover'),
   'asleep-in-undo': (world: World) => sleepThrough(world, 'own undo', 'failover'),
   'asleep-until-rehearsal': (world: World) => sleepThrough(world, 'rehearsal', 'rehearsal'),
+  'asleep-with-only-copy': async (world: World): Promise<void> => {
+    const { operator } = await setUp(world, 2);
+    await sleepWithOnlyCopy({ world, operator, faults: new Faults(world, operator, []) });
+  },
   ...MISSED_REHEARSAL,
 
   'undo-seeding-unknown-to-one': async (world: World): Promise<void> => {

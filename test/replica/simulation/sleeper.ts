@@ -77,6 +77,35 @@ export async function sleepThroughOperations(
   invariants.sleeper = undefined;
 }
 
+/**
+ * An instance goes down in the undo of a failover, with the only copy of the promoted cluster's
+ * write. It returns after another failover, and must keep that copy when it gives its undo up.
+ */
+export async function sleepWithOnlyCopy(stage: Stage): Promise<void> {
+  const { world, operator } = stage;
+  await reach(stage, 'failover');
+  const key = await writeAt(stage, world.invariants.primary);
+  await undoUpTo(stage, 'seeding');
+  const hasCopy = ({ disk }: Instance): boolean =>
+    [...disk.entries.keys()].some(
+      path => path.endsWith('/changes.jsonl') && disk.text(path)?.includes(`"${key}"`),
+    );
+  const sleeper = world.instances.find(hasCopy);
+  const other = world.instances.find(each => !hasCopy(each));
+  assert(sleeper && other, 'exactly one instance must have saved the write');
+  setAbsent(sleeper, true);
+  operator.undoesPromotions = true;
+  await operator.converge();
+  await reach(stage, 'failover');
+
+  setAbsent(other, true);
+  world.invariants.sleeper = sleeper;
+  setAbsent(sleeper, false);
+  await world.sleep(ALONE_MS);
+  assert(world.countOf('after undo rolling-back') > 0, 'the undo was not given up');
+  assert(hasCopy(sleeper), `${sleeper.name} has deleted the only copy of ${key}`);
+}
+
 async function reach(stage: Stage, point: SleepPoint): Promise<void> {
   const { world, operator } = stage;
   if (point === 'rehearsal' || point.endsWith('undo'))
