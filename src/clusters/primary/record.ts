@@ -80,6 +80,8 @@ export function decodePrimaryRecord(value: Uint8Array): PrimaryRecord | undefine
 
 export const CLOSED = 'the primary record is closed to clients';
 export const RETURNED = 'the old primary has been confirmed as the primary again';
+export const LATE_SWITCHOVER =
+  "a switchover has finished although its source had been promoted, so both clusters accept writes, and the primary record names the switchover's target";
 /** Begins the warning about a record that could not be read. */
 export const IF_KUBERNETES = 'if this cluster serves Kubernetes, ';
 export const WOULD_CLOSE =
@@ -99,4 +101,9 @@ export function describeClosed(roles: Roles): string {
 /** Tells the operator how to get a standby again after confirming the old primary. */
 export function adviseAfterReturn(promotedId: string): string {
   return `Keep clients away from the promoted cluster, and run \`etcd-syncer promote --undo --cluster-id=${promotedId}\`, which saves its writes and makes it the standby again`;
+}
+
+/** Either cluster may have clients by now, so the operator has to choose. */
+export function adviseAfterLateSwitchover(promotedId: string, targetId: string): string {
+  return `To keep the target, cluster ${targetId}, move all clients there and run \`etcd-syncer promote --undo --cluster-id=${promotedId}\`. To keep cluster ${promotedId}, run \`etcd-syncer promote --confirm-primary=${promotedId} --cluster-id=${targetId} --accept-loss\`, move all clients there, and repeat the failback. Either way, the other cluster's writes are saved. Restart the clients that move`;
 }

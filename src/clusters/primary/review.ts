@@ -9,7 +9,7 @@ import {
   standbyState,
   unseen,
 } from './decide.ts';
-import { hasStandbyLog, type KnownPromotion } from './promoted-data.ts';
+import { findOwnRecord, hasStandbyLog, type KnownPromotion } from './promoted-data.ts';
 import { describeClosed, type PrimaryRecord, RETURNED } from './record.ts';
 
 /* Compares the primary record with what a service is doing. Pure. */
@@ -99,6 +99,15 @@ export function isReturn(pair: PairView, highestEpoch = 0): boolean {
   // The promoted cluster can only have copied a record from before its promotion.
   const isCopied = pair.destination.records.some(({ epoch }) => epoch === record.epoch);
   return record.epoch >= highestEpoch && !isCopied && !standbyState(pair, 'destination');
+}
+
+/** After a promotion: true if the switchover that it has interrupted wrote the later record. */
+export function isLateSwitchover(pair: PairView): boolean {
+  const { primary, record } = decidePrimary(pair);
+  if (primary !== 'source' || record?.cause !== 'switchover') return false;
+  // Any other switchover leaves its source a standby, which then receives the record.
+  if (standbyState(pair, 'destination') || standbyState(pair, 'source')) return false;
+  return findOwnRecord(pair.destination, record.primary)?.cause === 'promotion';
 }
 
 /** Returns why the record does not lead clients to the primary, and what to do. */

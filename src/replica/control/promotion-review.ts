@@ -6,7 +6,8 @@ import { sourceCluster } from '../../clusters/cluster.ts';
 import { findObjection } from '../../clusters/overwrite/guard.ts';
 import { unseen } from '../../clusters/primary/decide.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
-import { isReturn } from '../../clusters/primary/review.ts';
+import { LATE_SWITCHOVER } from '../../clusters/primary/record.ts';
+import { isLateSwitchover, isReturn } from '../../clusters/primary/review.ts';
 import type { Context } from '../../config/context.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { readHeader } from '../../etcd/client/header.ts';
@@ -105,5 +106,6 @@ async function findContradiction(
   const pair = { source, destination: destination ?? unseen(promotion.standby) };
   // This instance can still undo its promotion then, so it has missed nothing.
   if (!wasLed && isReturn(pair)) return undefined;
+  if (!wasLed && isLateSwitchover(pair)) return LATE_SWITCHOVER;
   return findObjection({ kind: 'failback', pair })?.reason;
 }

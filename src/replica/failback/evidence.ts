@@ -7,8 +7,13 @@ import { findObjection } from '../../clusters/overwrite/guard.ts';
 import { readHighestEpoch } from '../../clusters/primary/highest-epoch.ts';
 import { findOwnRecord } from '../../clusters/primary/promoted-data.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
-import { adviseAfterReturn, type Roles } from '../../clusters/primary/record.ts';
-import { isReturn } from '../../clusters/primary/review.ts';
+import {
+  adviseAfterLateSwitchover,
+  adviseAfterReturn,
+  LATE_SWITCHOVER,
+  type Roles,
+} from '../../clusters/primary/record.ts';
+import { isLateSwitchover, isReturn } from '../../clusters/primary/review.ts';
 import type { Context } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -44,6 +49,14 @@ export async function guardFailback(
   if (!evidence.wasLed && isReturn(evidence.pair)) {
     const advice = adviseAfterReturn(formatId(target.plan.standby.clusterId));
     throw failbackRefused(`${objection.reason}. ${advice}`);
+  }
+  if (!evidence.wasLed && isLateSwitchover(evidence.pair)) {
+    const { source, standby } = target.plan;
+    const advice = adviseAfterLateSwitchover(
+      formatId(standby.clusterId),
+      formatId(source.clusterId),
+    );
+    throw failbackRefused(`${LATE_SWITCHOVER}. ${advice}`);
   }
   const remedy =
     objection.kind === 'unproven'

@@ -76,7 +76,7 @@ export class Operator {
   /** With a common revision of 0 if the promotion has not stored one, as the refusal advises. */
   async failBack(instance: Instance): Promise<boolean> {
     const body = { overwrite: this.#sourceOf(instance).id.toString(16) };
-    const refusal = await this.#request(instance, 'failback', body);
+    const refusal = await this.request(instance, 'failback', body);
     if (!refusal?.includes('pass --common-revision')) return refusal === undefined;
     return await this.#post(instance, 'failback', { ...body, common_revision: 0 });
   }
@@ -204,11 +204,11 @@ export class Operator {
   }
 
   async #post(instance: Instance, route: string, body: object): Promise<boolean> {
-    return (await this.#request(instance, route, body)) === undefined;
+    return (await this.request(instance, route, body)) === undefined;
   }
 
   /** Returns the reason if the request was refused, or got no response. */
-  async #request(instance: Instance, route: string, body: object): Promise<string | undefined> {
+  async request(instance: Instance, route: string, body: object): Promise<string | undefined> {
     const options = {
       path: `/v1/${route}`,
       body,

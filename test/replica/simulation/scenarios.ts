@@ -9,6 +9,7 @@ import { adoptDestination } from '../../../src/replica/setup/adopt.ts';
 import { overwriteStandby, STEPS, untilAdopted, writeAtSource, writeDuring } from './adoption.ts';
 import { Faults } from './faults.ts';
 import { type Instance, recordOn } from './instance.ts';
+import { LATE_SWITCHOVER } from './late-switchover.ts';
 import { loseMemberForGood } from './lost-member.ts';
 import { Disk } from './machine/disk.ts';
 import { MISSED_REHEARSAL } from './missed-rehearsal.ts';
@@ -95,6 +96,7 @@ export const SCENARIOS = {
 
   ...SLOW_MEMBERS,
   ...RESIZED_RECOVERY,
+  ...LATE_SWITCHOVER,
   ...WATCH_RESET,
 
   'forgotten-removals': async (world: World): Promise<void> => {

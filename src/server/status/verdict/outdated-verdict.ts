@@ -1,3 +1,4 @@
+import { LATE_SWITCHOVER } from '../../../clusters/primary/record.ts';
 import { type Assessment, capitalize } from '../fields/assessment.ts';
 
 export const OUTDATED_ACTION =
@@ -11,5 +12,9 @@ export function assessOutdated(reason: string): Assessment {
     text: 'This instance has missed later operations: leave the clients where they are',
     detail: `${capitalize(reason)}.`,
     action: `${OUTDATED_ACTION}.`,
+    ...(reason === LATE_SWITCHOVER && {
+      text: 'Both clusters accept writes: choose the one to keep',
+      action: 'See docs/reference/primary-record.md#a-switchover-that-finishes-late.',
+    }),
   };
 }
