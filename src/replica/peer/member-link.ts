@@ -4,7 +4,7 @@ import type { Logger } from '../../base/logger.ts';
 import { encodeAppendFrame } from '../../etcd/wire/append-frame.ts';
 import { type Message, MessageType } from '../../etcd/wire/types.ts';
 import { DialSteering } from '../../transport/dial-steering.ts';
-import { listsNoMembers } from '../../transport/discovery.ts';
+import { fetchMembers, listsNoMembers } from '../../transport/discovery.ts';
 import type { PeerHttp } from '../../transport/peer-http.ts';
 import { ServedStream } from '../../transport/served-stream.ts';
 import { StreamReader } from '../../transport/stream-reader.ts';
@@ -14,6 +14,7 @@ import type {
   TransportIdentity,
   TransportStats,
 } from '../../transport/types.ts';
+import { isOwn } from '../cluster/own-members.ts';
 import { LeaderPoster } from './leader-poster.ts';
 
 /**
@@ -41,6 +42,8 @@ export interface MemberLinkOptions {
   readonly identity: TransportIdentity;
   /** Returns its current URLs, best first. Defaults to those of `identity`. */
   readonly ownUrls?: () => readonly string[];
+  /** True if a majority of the voters has streams to and from this process, as that member. */
+  readonly hasMajority?: () => boolean;
   readonly http: PeerHttp;
   readonly version: () => string;
   readonly stats: TransportStats;
@@ -62,6 +65,9 @@ export interface MemberLinkOptions {
  * If that address has moved from a dead host, the member keeps its old streams for minutes. Messages
  * are posted meanwhile, once a message from the member has proved that it reaches this process.
  *
+ * A member that has missed the virtual member's move from another instance cannot prove that. The
+ * streams of a majority prove it instead.
+ *
  * A member that is restarted before its first snapshot knows no peers, and so neither opens nor
  * accepts a stream. Both sides post until it has installed one.
  */
@@ -73,7 +79,8 @@ export class MemberLink {
   #reader: StreamReader;
   /** When any stream last opened or closed. */
   #changedMs = 0;
-  #hasPosted = false;
+  /** True once this process is known to have the virtual member's address. */
+  #mayPost = false;
   #isPosting = false;
   /** Runs while the reader is closed to make the member post. */
   #redial: NodeJS.Timeout | undefined;
@@ -144,8 +151,7 @@ export class MemberLink {
 
   /** Call this when the member has posted a message to any virtual member of this process. */
   posted(): void {
-    this.#hasPosted = !this.#isDialed;
-    this.#reopenReader();
+    this.#allowPosting();
   }
 
   /** True if the messages that the member posts should be passed to `receivePost`. */
@@ -254,13 +260,32 @@ export class MemberLink {
   #onCampaign(): void {
     if (this.isConnected || performance.now() - this.#changedMs < STABLE_MS) return;
     // On a fallback path, the member may know no address that reaches this process.
-    if (this.#hasPosted || this.#reader.preferredUrl !== undefined) {
+    if (this.#mayPost || this.#reader.preferredUrl !== undefined) {
       this.#setPosting(true);
       return;
     }
     // A member posts only to those virtual members that do not read a stream from it.
     this.#reader.stop();
     this.#redial ??= setTimeout(() => this.#reopenReader(), AWAIT_POST_MS);
+    void this.#checkForMissedMove();
+  }
+
+  /** The lists alone cannot tell whether the member or this process has the outdated URL. */
+  async #checkForMissedMove(): Promise<void> {
+    const { http, member, identity, hasMajority, logger } = this.#options;
+    if (!hasMajority?.()) return;
+    try {
+      const { members } = await fetchMembers(http, await http.urlOf(member));
+      const listed = members.find(({ id }) => id === identity.memberId);
+      if (listed && !isOwn(listed, identity.peerUrls) && hasMajority()) this.#allowPosting();
+    } catch (error) {
+      logger.debug({ reason: errorText(error) }, 'could not read the member list');
+    }
+  }
+
+  #allowPosting(): void {
+    this.#mayPost = !this.#isDialed;
+    this.#reopenReader();
   }
 
   #reopenReader(): void {
@@ -273,7 +298,7 @@ export class MemberLink {
 
   #stopPosting(): void {
     this.#changedMs = performance.now();
-    this.#hasPosted = false;
+    this.#mayPost = false;
     this.#isPosting = false;
     this.#poster.clear();
   }

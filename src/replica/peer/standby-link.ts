@@ -210,6 +210,11 @@ export class StandbyLink {
     await this.#server.close();
   }
 
+  get #hasMajority(): boolean {
+    const { real } = this.#cluster;
+    return 2 * real.filter(({ id }) => this.#links.get(id)?.isEstablished).length > real.length;
+  }
+
   #createLink(member: Member): MemberLink | PostingLink {
     const { cluster, http, logger, events, isLeaderElsewhere } = this.#options;
     const [{ id: memberId, peerUrls }] = cluster.virtual;
@@ -217,6 +222,7 @@ export class StandbyLink {
       member,
       identity: { clusterId: cluster.clusterId, memberId, peerUrls },
       ownUrls: () => inOrderOf(this.#options.preferredUrls, this.#cluster.virtual[0].peerUrls),
+      hasMajority: () => this.#hasMajority,
       http,
       version: () => this.versions.serverVersion ?? '3.5.0',
       stats: this.stats,

@@ -12,6 +12,7 @@ import { type Instance, recordOn } from './instance.ts';
 import { LATE_SWITCHOVER } from './late-switchover.ts';
 import { loseMemberForGood } from './lost-member.ts';
 import { Disk } from './machine/disk.ts';
+import { missMoveOfLeader } from './missed-move.ts';
 import { MISSED_REHEARSAL } from './missed-rehearsal.ts';
 import { Operator } from './operator.ts';
 import { crashPointsOf, OPERATIONS } from './plan.ts';
@@ -265,6 +266,8 @@ export const SCENARIOS = {
     for (const { status } of [active, passive]) assert.equal(status?.ha?.blocker, undefined);
     await operator.converge();
   },
+
+  'missed-move': missMoveOfLeader,
 
   'overwrite-without-source': async (world: World): Promise<void> => {
     const { operator, passive } = await setUpWith(world, { instances: 2, adopts: true });

@@ -77,6 +77,7 @@ const TITLES: Readonly<Record<Name, string>> = {
   'takeover-on-new-disk': "an instance that cannot recognize the other's learner waits for it",
   'stream-at-old-url':
     'a restarted member reaches a virtual member that has moved to another instance',
+  'missed-move': 'a member catches up after missing the move of the virtual member that now leads',
   'overwrite-without-source':
     "another instance's learner is replaced if `adopt` could not remove it",
   'crash-during-adoption': 'one of two instances adopts a cluster, despite a crash at each step',
