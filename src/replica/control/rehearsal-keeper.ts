@@ -12,8 +12,10 @@ import {
   markStandbyPromoted,
   readUnrecordedRehearsal,
 } from '../records/end-markers.ts';
+import { readPromotionFacts } from '../records/promotion-facts.ts';
 import {
   changed,
+  countersAfter,
   endingOf,
   type PendingUndo,
   type PromotionToUndo,
@@ -94,12 +96,18 @@ export class RehearsalKeeper {
 
   /** Does nothing if the rehearsal is recorded already. */
   async recordRehearsal(seconds: number | undefined): Promise<void> {
-    const { dataDir } = this.#host.records.store.current.config;
+    const { store } = this.#host.records;
+    const { dataDir } = store.current.config;
     const { startedMs } = (await readUnrecordedRehearsal(dataDir, this.#record)) ?? {};
     if (startedMs === undefined) return;
     const promotion = required(await readPromotion(dataDir), "the leader's record");
-    const rehearsal = { startedMs, seconds };
-    await this.#own(() => ({ rehearsal, promotion, seenRevision: undefined }));
+    const { earlierUndos } = await readPromotionFacts(dataDir);
+    await this.#own(record => ({
+      ...countersAfter(earlierUndos, store.record.count, record),
+      rehearsal: { startedMs, seconds },
+      promotion,
+      seenRevision: undefined,
+    }));
   }
 
   async recordTakeover(): Promise<void> {

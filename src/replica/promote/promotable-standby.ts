@@ -44,6 +44,7 @@ import { probesOf } from '../peer/catching-up.ts';
 import { markStandbyPromoted } from '../records/end-markers.ts';
 import { type PromotionFacts, storePromotionFacts } from '../records/promotion-facts.ts';
 import { encodePromotionKey, promotionKeyOf } from '../records/promotion-key.ts';
+import { NO_SWITCHOVER, switchoverFile } from '../records/switchover-record.ts';
 import { READ_INDEX_TIMEOUT_MS } from '../seeding/snapshot-supply.ts';
 import type { ResetOutcome } from '../seeding/watch-reset.ts';
 import { CLIENT_WRITES, type DirectWrite, isClientWrite } from '../session/direct-writes.ts';
@@ -552,14 +553,16 @@ export class PromotableStandby implements Promotable {
     const key = skippingKey(config.checkpointPrefix);
     const keepsHistory = skip.keepsHistory || count < owed;
     const entries = [
-      ...(needsMark ? this.#markRehearsal(ending, revision) : []),
+      ...(needsMark ? await this.#markRehearsal(ending, revision) : []),
       ...skipRevisions({ count, revision: from, key, keepsHistory, ...this.#alarms }),
     ];
     return { entries, remaining: { owed: owed - count, jump } };
   }
 
   /** Returns the entries that let `promote --standby-only` recognize a rehearsal's data. */
-  #markRehearsal(rehearsal: Rehearsing, commonRevision: number): readonly Uint8Array[] {
+  async #markRehearsal(rehearsal: Rehearsing, commonRevision: number): Promise<Uint8Array[]> {
+    const { config } = this.#context;
+    const { count, undo } = (await switchoverFile(config.dataDir).read()) ?? NO_SWITCHOVER;
     const { cluster } = this.#session;
     const value = encodePromotionKey({
       ...rehearsal,
@@ -568,8 +571,9 @@ export class PromotableStandby implements Promotable {
       commonRevision,
       openRevision: this.#skippedTo,
       virtualUrls: cluster.virtual.flatMap(({ peerUrls }) => peerUrls),
+      earlierUndos: undo && { direction: count, attempts: undo.attempts, undone: undo.undone },
     });
-    const put = putAsRoot(promotionKeyOf(this.#context.config), value, this.#alarms.requestId());
+    const put = putAsRoot(promotionKeyOf(config), value, this.#alarms.requestId());
     return [...clearNoSpace(this.#alarms), put];
   }
 

@@ -5,6 +5,7 @@ import type { GraceOptions } from '../../clusters/inherited-leases/grace.ts';
 import type { Context } from '../../config/context.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';
+import { EARLIER_UNDOS, type EarlierUndos } from './undo-record.ts';
 
 export interface StoredGrace extends GraceOptions {
   /** When it began, as Unix time, and the promoted cluster's ID in hex. */
@@ -32,6 +33,8 @@ export interface PromotionFacts {
   readonly commonRevision?: number | undefined;
   /** For a process that resumes the promotion. */
   readonly grace?: StoredGrace | undefined;
+  /** From the mark of a rehearsal whose start this instance has missed. */
+  readonly earlierUndos?: EarlierUndos | undefined;
 }
 
 export const STORED_GRACE = z.object({
@@ -51,6 +54,7 @@ const FACTS = z.object({
   sourceTerm: NATURAL.optional(),
   commonRevision: NATURAL.optional(),
   grace: STORED_GRACE.optional(),
+  earlierUndos: EARLIER_UNDOS.optional(),
 });
 
 /** Throws DATA_DIR if the file exists and cannot be read. */

@@ -4,6 +4,7 @@ import type { Config } from '../../config/options.ts';
 import { URL_TEXT } from '../cluster/instance-info.ts';
 import type { Promoted, Rehearsing } from '../core/ending.ts';
 import { hexIds } from './switchover-record.ts';
+import { EARLIER_UNDOS } from './undo-record.ts';
 
 /*
  * The format of the key that `promote --standby-only` leaves in the promoted cluster
@@ -23,6 +24,7 @@ const RECORD = z.object({
   /** In a rehearsal, the last skipped revision. No client has written up to it. */
   openRevision: NATURAL.optional(),
   virtualUrls: z.array(URL_TEXT).max(64),
+  earlierUndos: EARLIER_UNDOS.optional(),
 });
 
 type Facts = Readonly<Omit<z.infer<typeof RECORD>, 'format' | 'promotedAt'>>;
@@ -34,15 +36,13 @@ export function promotionKeyOf({ checkpointPrefix }: Config): Buffer {
 }
 
 export function encodePromotionKey(key: PromotionKey): string {
-  const { source, standby, commonRevision, openRevision, virtualUrls } = key;
+  const { source, standby, commonRevision, openRevision, virtualUrls, earlierUndos } = key;
   const [format, promotedAt] =
     key.kind === 'rehearsal'
       ? [FORMAT_OF_REHEARSAL, new Date(key.startedMs).toISOString()]
       : [FORMAT, key.promotedAt];
-  return JSON.stringify(
-    { format, source, standby, promotedAt, commonRevision, openRevision, virtualUrls },
-    hexIds,
-  );
+  const facts = { commonRevision, openRevision, virtualUrls, earlierUndos };
+  return JSON.stringify({ format, source, standby, promotedAt, ...facts }, hexIds);
 }
 
 /** Returns undefined if the value is not valid. */

@@ -92,6 +92,18 @@ export const UNDO_RECORD = z.object({
   confirmedMarks: z.array(HEX_ID).readonly().optional(),
 });
 
+/**
+ * The counters at the start of a rehearsal, for an instance that learns of it from the standby.
+ * If that instance counted only the undos that it has seen, an older record would outrank its own.
+ */
+export const EARLIER_UNDOS = z.object({
+  /** The `count` of the switchover record. */
+  direction: NATURAL,
+  attempts: z.uint32(),
+  undone: z.uint32(),
+});
+
+export type EarlierUndos = Readonly<z.infer<typeof EARLIER_UNDOS>>;
 export type UndoRecord = Readonly<z.infer<typeof UNDO_RECORD>>;
 export type PromotionToUndo = Readonly<z.infer<typeof PROMOTION>>;
 export type PendingUndo = Readonly<z.infer<typeof PENDING>>;
@@ -100,6 +112,19 @@ const NO_UNDO: UndoRecord = { serial: 0, attempts: 0, undone: 0, owner: { name: 
 
 export function changed(record = NO_UNDO, change: Partial<UndoRecord>): UndoRecord {
   return { ...record, ...change, serial: record.serial + 1 };
+}
+
+/** Returns the record's counters, raised by the undos that it has missed in this direction. */
+export function countersAfter(
+  earlier: EarlierUndos | undefined,
+  direction: number,
+  { attempts, undone } = NO_UNDO,
+): Pick<UndoRecord, 'attempts' | 'undone'> {
+  if (earlier?.direction !== direction) return { attempts, undone };
+  return {
+    attempts: Math.max(attempts, earlier.attempts),
+    undone: Math.max(undone, earlier.undone),
+  };
 }
 
 /** Returns what an undo would take back: the open rehearsal, or else a real promotion. */

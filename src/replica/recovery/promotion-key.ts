@@ -48,7 +48,7 @@ export async function importPromotionKey(
 ): Promise<boolean> {
   const record = await readPromotionKey(context, options);
   if (record?.source !== source) return false;
-  const { standby, commonRevision, openRevision, virtualUrls } = record;
+  const { standby, commonRevision, openRevision, virtualUrls, earlierUndos } = record;
   const path = context.config.dataDir.standby;
   const isKnown = (await readRecordedClusters(path))?.standby === standby;
   const known = isKnown ? await readRecordSummary(path) : undefined;
@@ -72,6 +72,7 @@ export async function importPromotionKey(
     }),
     openRevision,
     ...stored,
+    earlierUndos,
   }));
   return true;
 }

@@ -26,6 +26,7 @@ import {
 } from '../../../src/replica/records/switchover-record.ts';
 import {
   changed,
+  countersAfter,
   type PendingUndo,
   type UndoRecord,
 } from '../../../src/replica/records/undo-record.ts';
@@ -211,4 +212,14 @@ test.each([
   const text = `{"format":${format},"source":"a","standby":"b","promotedAt":"2026-01-02T03:04:05.678Z","commonRevision":7,"virtualUrls":[]}`;
   const key = decodePromotionKey(Buffer.from(text));
   expect([key.kind, encodePromotionKey(key)]).toEqual([kind, text]);
+});
+
+test("a rehearsal's mark only raises the counters, and only in its own direction", () => {
+  const own = { attempts: 2, undone: 1 };
+  const record = changed(OPEN, own);
+  const missed = { attempts: 5, undone: 3 };
+  expect(countersAfter({ direction: 1, ...missed }, 1, record)).toEqual(missed);
+  expect(countersAfter({ direction: 1, ...missed }, 3, record)).toEqual(own);
+  expect(countersAfter({ direction: 1, attempts: 1, undone: 0 }, 1, record)).toEqual(own);
+  expect(countersAfter(undefined, 1, record)).toEqual(own);
 });

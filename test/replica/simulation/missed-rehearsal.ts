@@ -2,7 +2,7 @@ import assert from 'node:assert';
 import { Faults } from './faults.ts';
 import type { Instance } from './instance.ts';
 import { Operator } from './operator.ts';
-import { rehearse } from './rehearsal.ts';
+import { rehearse, undoUpTo } from './rehearsal.ts';
 import { ALONE_MS, setAbsent } from './sleeper.ts';
 import type { World } from './world.ts';
 
@@ -25,7 +25,33 @@ export const MISSED_REHEARSAL = {
     assert(await world.until(hasLearner, ALONE_MS), "the other instance's learner has remained");
     await operator.converge();
   },
+
+  'missed-undo-completed': (world: World): Promise<void> => undoAfterMissedUndo(world, 'completed'),
+  'missed-undo-saving': (world: World): Promise<void> => undoAfterMissedUndo(world, 'saving'),
 };
+
+/** `second` misses one rehearsal, and undoes the next alone. `first` returns at `step` of that undo. */
+async function undoAfterMissedUndo(world: World, step: string): Promise<void> {
+  const operator = new Operator(world);
+  world.populate({ sourceSize: 1, standbySize: 1, instances: 2 });
+  const [first, second] = world.instances as [Instance, Instance];
+  const stage = { world, operator, faults: new Faults(world, operator, []) };
+  await operator.converge();
+  setAbsent(second, true);
+  for (let i = 0; i < 2; i += 1) {
+    await operator.converge();
+    assert(await rehearse(stage), 'the rehearsal was refused');
+  }
+  setAbsent(first, true);
+  await world.sleep(1_000);
+  setAbsent(second, false);
+  await world.sleep(ALONE_MS);
+  await undoUpTo(stage, step);
+  assert.equal(world.countOf(`after undo ${step}`), 2);
+  setAbsent(first, false);
+  await world.sleep(3_000);
+  await operator.converge();
+}
 
 /**
  * `second` goes down as a switchover ends, so it has had no learner in the new direction, and `first`

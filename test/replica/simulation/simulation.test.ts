@@ -60,6 +60,8 @@ const TITLES: Readonly<Record<Name, string>> = {
   'crash-before-rehearsal-record': 'an interrupted rehearsal is never reported as a promotion',
   'missed-rehearsal-failover': 'an instance that has missed the start of a rehearsal can fail over',
   'missed-rehearsal-learner': "a rehearsal's returning owner replaces its successor's learner",
+  'missed-undo-completed': 'an undo stands although its instance has missed an earlier one',
+  'missed-undo-saving': 'an undo continues although its instance has missed an earlier one',
   'undo-seeding-unknown-to-one':
     "an undo saves the writes that a successor's second attempt has let through",
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',
