@@ -24,6 +24,7 @@ import {
   type SwitchoverRecord,
 } from '../records/switchover-record.ts';
 import { compareUndo, type UndoRecord } from '../records/undo-record.ts';
+import { findDroppedUndo, UndoRetention } from '../rehearsal/undo-retention.ts';
 import { isStandbyPromoted } from '../switchover/later-decisions.ts';
 import type { InstanceSurvey } from '../switchover/plan.ts';
 import { SwitchoverSync, type SyncHost } from '../switchover/sync.ts';
@@ -65,6 +66,7 @@ export class RecordWatcher {
   /** Serializes the start with the later changes. */
   readonly #changes = new SerialQueue();
   readonly #stopped = new AbortController();
+  readonly #retention = new UndoRetention();
   #phase: State['phase'] = 'starting';
   #isLoaded = false;
   #ignoredCount: number | undefined;
@@ -252,6 +254,8 @@ export class RecordWatcher {
 
   /** Never rejects. Instances repeat their records, so one that is ignored here arrives again. */
   async #receive(record: SwitchoverRecord, leaderRecord: string | undefined): Promise<void> {
+    const dropped = findDroppedUndo(this.store.record, record);
+    if (dropped && (await this.#retention.mustKeep(this.store.current, dropped))) return;
     const own = this.store.record;
     // Outside the queue, so that a cluster that is down does not delay other changes.
     const ruling = isDisputed(own, record) ? await this.#askClusters(own, record) : 'compare';

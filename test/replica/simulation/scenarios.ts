@@ -20,6 +20,7 @@ import { insist, launch, RELEASE, STANDBY_ONLY } from './recovery.ts';
 import { QUIET_MS } from './rehearsal.ts';
 import { Resizer } from './resize.ts';
 import { RESIZED_RECOVERY } from './resized-recovery.ts';
+import { RIVAL_UNDOS } from './rival-undos.ts';
 import { BEGIN, randomSchedule } from './schedule.ts';
 import { type SleepPoint, sleepThroughOperations, sleepWithOnlyCopy } from './sleeper.ts';
 import { SLOW_MEMBERS } from './slow-members.ts';
@@ -730,6 +731,7 @@ export const SCENARIOS = {
     await sleepWithOnlyCopy({ world, operator, faults: new Faults(world, operator, []) });
   },
   ...MISSED_REHEARSAL,
+  ...RIVAL_UNDOS,
 
   'undo-seeding-unknown-to-one': async (world: World): Promise<void> => {
     const { operator, active, passive } = await setUp(world, 2, 1, 3);

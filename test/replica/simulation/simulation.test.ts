@@ -64,6 +64,8 @@ const TITLES: Readonly<Record<Name, string>> = {
   'missed-undo-saving': 'an undo continues although its instance has missed an earlier one',
   'undo-seeding-unknown-to-one':
     "an undo saves the writes that a successor's second attempt has let through",
+  'rival-undos-of-failover': "a failover's undo survives the rollback of another instance's",
+  'rival-undos-of-rehearsal': "a rehearsal's undo survives the rollback of another instance's",
   'takeover-after-failback': 'a takeover right after a failback replaces the learner',
   'growth-and-shrinking': 'both clusters go from 1 to 5 members and back, and switch over',
   'failover-with-unstarted-member':
