@@ -9,4 +9,12 @@ export interface Cut {
 /** How far a switchover has got. Each step is recorded before it is taken. */
 export type SwitchoverProgress =
   | { readonly step: 'adopting' | 'fencing' | 'rolling-back' }
-  | { readonly step: 'claiming' | 'promoting'; readonly cut: Cut };
+  | {
+      readonly step: 'claiming' | 'promoting';
+      readonly cut: Cut;
+      /**
+       * The primary record's epoch. It is chosen at the cut, so that a later promotion of the source
+       * outranks it however late it is written. Older releases omit it.
+       */
+      readonly epoch?: number | undefined;
+    };

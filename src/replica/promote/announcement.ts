@@ -64,9 +64,13 @@ export class Announcement {
     return this.#isKubernetes === true;
   }
 
+  nextEpoch(): number {
+    return nextEpoch(Date.now(), this.#highestEpoch);
+  }
+
   /** Returns the raft entry. */
-  encode(cause: PrimaryRecord['cause']): Uint8Array {
-    const record = { ...this.#roles, epoch: nextEpoch(Date.now(), this.#highestEpoch), cause };
+  encode(cause: PrimaryRecord['cause'], epoch = this.nextEpoch()): Uint8Array {
+    const record = { ...this.#roles, epoch, cause };
     const mayMislead = cause !== 'switchover' && this.#mayMislead;
     const txn = encodePrimaryTxn(
       this.#context.config.checkpointPrefix,

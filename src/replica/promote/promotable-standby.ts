@@ -254,6 +254,11 @@ export class PromotableStandby implements Promotable {
     await this.#announcement.prepare();
   }
 
+  /** Returns an epoch for a later `transferLeadership`. Call `prepareAnnouncement` first. */
+  nextEpoch(): number {
+    return this.#announcement.nextEpoch();
+  }
+
   async checkAnnouncement(): Promise<readonly string[]> {
     return this.ending?.kind === 'rehearsal' ? [] : await this.#announcement.check();
   }
@@ -403,6 +408,7 @@ export class PromotableStandby implements Promotable {
     signal: AbortSignal,
     options?: TransferOptions & TransferHooks,
     cause: 'promotion' | 'switchover' = 'promotion',
+    epoch?: number,
   ): Promise<void> {
     const { node, ended, removed, learner } = this.#session;
     // If the session fails, the remaining steps are abandoned. The next process resumes them from
@@ -419,7 +425,7 @@ export class PromotableStandby implements Promotable {
       ...clearNoSpace(this.#alarms),
       ...(inherited
         ? extendLeases(inherited, this.#alarms.requestId)
-        : [this.#announcement.encode(cause)]),
+        : [this.#announcement.encode(cause, epoch)]),
     ];
     try {
       await node.promotion.commitFirst(

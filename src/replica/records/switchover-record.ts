@@ -85,6 +85,7 @@ const PROGRESS = z.union([
   z.object({
     step: z.enum(['claiming', 'promoting']),
     cut: z.object({ source: POSITION, standby: POSITION }),
+    epoch: NATURAL.optional(),
   }),
 ]);
 const SAVED = SAVED_CHANGES.extend({

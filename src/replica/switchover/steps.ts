@@ -105,6 +105,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   /** The last source entry that has been checked for other membership changes. */
   #checkedIndex = 0;
   #foundCut: Cut | undefined;
+  #epoch: number | undefined;
   #hasLeftSource = false;
   #isForced = false;
   #isPromoted = false;
@@ -122,7 +123,10 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     const { config } = this.#context;
     this.#adopter = this.#newAdopter();
     this.#nextPurpose = config.ha && interrupted !== undefined ? 'claim-only' : 'claim';
-    if (interrupted !== undefined && 'cut' in interrupted) this.#foundCut = interrupted.cut;
+    if (interrupted !== undefined && 'cut' in interrupted) {
+      this.#foundCut = interrupted.cut;
+      this.#epoch = interrupted.epoch;
+    }
     const own = plan.source.virtual.find(member => isOwn(member, switchoverAdvertiseUrls(config)));
     this.#claimed = ledBy(plan.source, own ?? plan.source.virtual[0]);
     this.#fencer = new Fencer(this.#context, { ...peers, cluster: this.#claimed });
@@ -145,7 +149,9 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
   async record(step: SwitchoverProgress['step']): Promise<void> {
     const { store, sync } = this.#host;
     const progress =
-      step === 'claiming' || step === 'promoting' ? { step, cut: this.#cut } : { step };
+      step === 'claiming' || step === 'promoting'
+        ? { step, cut: this.#cut, epoch: this.#epoch }
+        : { step };
     this.waitingFor = () => undefined;
     this.#context.logger.info({ step }, 'switchover');
     await store.write({ ...store.record, pending: { plan: this.plan, progress } });
@@ -222,6 +228,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     const position = node.leader.positionOf(index);
     if (position === undefined) throw this.#timeout();
     this.#foundCut = { source: end, standby: position };
+    this.#epoch = this.#host.sessionIn('current')?.promotable.nextEpoch();
   }
 
   /**
@@ -395,7 +402,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
       additions: () => [encodeAddition(learner, requestId(virtual[0].id))],
       stragglerMs: STRAGGLER_MS,
     };
-    await promotable.transferLeadership(signal, options, 'switchover');
+    await promotable.transferLeadership(signal, options, 'switchover', this.#epoch);
   }
 
   /** Asks for a session without the source, after a crash or the loss of the active role. */

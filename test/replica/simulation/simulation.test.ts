@@ -104,6 +104,7 @@ const TITLES: Readonly<Record<Name, string>> = {
   'stall-during-release': 'a claim that begins after a release is refused',
   'release-after-claim':
     'a claimed source is not released, and stays the primary if it is promoted',
+  'late-switchover': 'a switchover that finishes late does not outrank the promotion of its source',
   'late-switchover-failback': 'the promoted source can be kept after a switchover finishes late',
   'late-switchover-undo': 'the target can be kept after a switchover finishes late',
   'crash-at-every-write': 'every operation survives a crash before and after each of its writes',
