@@ -74,7 +74,7 @@ const MARK_POLL_MS = 10;
 export class PromotableStandby implements Promotable {
   readonly #context: Context;
   readonly #session: ReplicaSession;
-  readonly #announcement: Announcement;
+  readonly announcement: Announcement;
   #revisionAtEnd: number | undefined;
   /** The last revision read from the source, and a commit index that includes it. */
   #sourceReading: { revision: number; index: Promise<number | undefined> } | undefined;
@@ -88,7 +88,7 @@ export class PromotableStandby implements Promotable {
   constructor(context: Context, session: ReplicaSession) {
     this.#context = context;
     this.#session = session;
-    this.#announcement = new Announcement(context, session);
+    this.announcement = new Announcement(context, session);
   }
 
   get clusterId(): bigint {
@@ -243,7 +243,7 @@ export class PromotableStandby implements Promotable {
   }
 
   async hasKubernetesData(signal: AbortSignal): Promise<boolean> {
-    return await this.#announcement.hasKubernetesData(signal);
+    return await this.announcement.hasKubernetesData(signal);
   }
 
   async checkCompaction(signal: AbortSignal): Promise<readonly string[]> {
@@ -251,16 +251,11 @@ export class PromotableStandby implements Promotable {
   }
 
   async prepareAnnouncement(): Promise<void> {
-    await this.#announcement.prepare();
-  }
-
-  /** Returns an epoch for a later `transferLeadership`. Call `prepareAnnouncement` first. */
-  nextEpoch(): number {
-    return this.#announcement.nextEpoch();
+    await this.announcement.prepare();
   }
 
   async checkAnnouncement(): Promise<readonly string[]> {
-    return this.ending?.kind === 'rehearsal' ? [] : await this.#announcement.check();
+    return this.ending?.kind === 'rehearsal' ? [] : await this.announcement.check();
   }
 
   async prepareFailback(grace?: GraceOptions): Promise<void> {
@@ -393,7 +388,7 @@ export class PromotableStandby implements Promotable {
       ? { keepWatches: kept !== 'none' }
       : { keepWatches, skipCompaction, reportedRevision };
     const plan = isSourceLost ? await this.planSkip(options, signal) : undefined;
-    if (plan !== undefined && mayMislead(plan, options)) await this.#announcement.markMisleading();
+    if (plan !== undefined && mayMislead(plan, options)) await this.announcement.markMisleading();
     await this.#session.node.promotion.end(
       plan?.written ?? 0,
       AbortSignal.any([signal, this.#session.ended]),
@@ -416,7 +411,7 @@ export class PromotableStandby implements Promotable {
     const running = AbortSignal.any([signal, ended]);
     const until = AbortSignal.any([running, removed]);
     const { logger } = this.#context;
-    const loading = this.#announcement.load();
+    const loading = this.announcement.load();
     const inherited =
       this.ending?.kind === 'rehearsal'
         ? await readLeasesToExtend(this.#session.options.storage, logger)
@@ -425,7 +420,7 @@ export class PromotableStandby implements Promotable {
       ...clearNoSpace(this.#alarms),
       ...(inherited
         ? extendLeases(inherited, this.#alarms.requestId)
-        : [this.#announcement.encode(cause, epoch)]),
+        : [this.announcement.encode(cause, epoch)]),
     ];
     try {
       await node.promotion.commitFirst(
@@ -445,7 +440,7 @@ export class PromotableStandby implements Promotable {
       if (hasSnapshot) await findApplied(this.#context, this.#session, until);
       await loading;
       if (cause === 'promotion' && this.ending?.kind === 'promotion')
-        await this.#announcement.inspectData(until);
+        await this.announcement.inspectData(until);
       await options?.beforeElection?.(this.#session.cluster);
       await node.promotion.transferLeadership(lastRequests, until, options);
       await untilAborted(until);

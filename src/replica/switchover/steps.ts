@@ -228,7 +228,7 @@ export class SwitchoverSteps implements ReportedOperation<SwitchoverStep> {
     const position = node.leader.positionOf(index);
     if (position === undefined) throw this.#timeout();
     this.#foundCut = { source: end, standby: position };
-    this.#epoch = this.#host.sessionIn('current')?.promotable.nextEpoch();
+    this.#epoch = this.#host.sessionIn('current')?.promotable.announcement.nextEpoch();
   }
 
   /**
