@@ -23,6 +23,7 @@ interface StoredRecord {
   readonly undo?: {
     readonly undone: number;
     readonly promotion?: object;
+    readonly rehearsal?: { readonly startedMs: number };
     readonly pending?: { readonly step: string; readonly isAnnounced?: boolean };
   };
 }

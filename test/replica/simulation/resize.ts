@@ -112,7 +112,11 @@ export class Resizer {
     const { members } = this.#cluster;
     const knows = ({ membership }: ModelMember): boolean =>
       membership.members.has(added.id) || membership.removed.has(added.id);
-    const send = (at: ModelMember): void => propose(at, id => encodeAddition(added, id));
+    const send = (at: ModelMember): void => {
+      // After a switchover, etcd-syncer occupies this cluster's learner slot.
+      const isLearner = added.isLearner && this.#isStandby;
+      propose(at, id => encodeAddition({ ...added, isLearner }, id));
+    };
     await this.#repeat(`add ${added.peerUrls}`, () => members.some(knows), send);
     const { state, membership, appliedPosition } = this.#world.dice.pick(members.filter(knows));
     return { state, membership, position: appliedPosition };

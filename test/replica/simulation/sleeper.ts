@@ -1,7 +1,7 @@
 import assert from 'node:assert';
 import { suggestedCommands } from '../../kit/suggested-commands.ts';
 import { writesOf } from './etcd/applied-state.ts';
-import type { Instance } from './instance.ts';
+import { type Instance, recordOn } from './instance.ts';
 import { RECOVERY_MS } from './operator.ts';
 import { rehearse, undoUpTo } from './rehearsal.ts';
 import type { Stage } from './schedule.ts';
@@ -59,6 +59,9 @@ export async function sleepThroughOperations(
   }
   // The undo of the current rehearsal is no repeated step, so the invariants must follow it.
   if (last === 'rehearsal' && status?.phase === 'rehearsing') invariants.sleeper = undefined;
+  // The other instance's last message may have arrived after the sleeper's start.
+  const [own, current] = [sleeper, other].map(({ disk }) => recordOn(disk).undo?.rehearsal);
+  const isInformed = last === 'rehearsal' && own?.startedMs === current?.startedMs;
   const commands = suggestedCommands(status);
   if (commands.length > 0) await operator.obey(sleeper, dice.pick(commands));
   // The guard must also hold against an operator who does not ask `status`.
@@ -70,7 +73,7 @@ export async function sleepThroughOperations(
   // A standby with the virtual members of a known undo does not show whether its seeding has ended.
   // Repeating that undo costs only a snapshot.
   const mayBeUnfinished = last === 'replication' && status?.undo?.step === 'seeding';
-  if ((point === 'rehearsal' || point.endsWith('undo')) && !mayBeUnfinished)
+  if ((point === 'rehearsal' || point.endsWith('undo')) && !mayBeUnfinished && !isInformed)
     assert(status?.phase !== 'rehearsing', `${sleeper.name} reports a rehearsal that has ended`);
   setAbsent(other, false);
   await world.sleep(CATCH_UP_MS);
