@@ -77,19 +77,19 @@ export function applyRequest(
 }
 
 /**
- * True if this applier is in the stack. Up to 3.5, an alarm raised at run time replaces all other
- * appliers with its own, including auth. Later versions, and restarted members, build the stack
- * from the stored alarms.
+ * True if this applier is in the stack. In 3.4 and 3.5, an alarm raised at run time replaces the
+ * applier of an earlier alarm, and before 3.5.36 that of auth too. Later versions, and restarted
+ * members, build the stack from the stored alarms.
  */
 function isApplierActive(
   applier: 'auth' | 'corrupt' | 'capped',
   { auth, alarms }: StateReader,
-  { alarmDropsAuth }: Semantics,
+  { alarmReplacesApplier, alarmDropsAuth }: Semantics,
 ): boolean {
   if (applier === 'auth') {
     return auth.enabled && !(alarmDropsAuth && alarms.runtimeApplier !== 'normal');
   }
-  if (alarmDropsAuth) return alarms.runtimeApplier === applier;
+  if (alarmReplacesApplier) return alarms.runtimeApplier === applier;
   return isRaised(alarms, applier === 'corrupt' ? AlarmType.Corrupt : AlarmType.NoSpace);
 }
 

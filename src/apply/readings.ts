@@ -31,19 +31,19 @@ export function relevantSwitches(request: Request, state: StateReader): readonly
   if (state.alarms.alarms.length === 0) return requestSwitches;
   const switches = [...requestSwitches];
   if (request.kind === 'txn') switches.push('nospaceCountsNestedPuts');
-  if (restartsMatter(state)) switches.push('alarmDropsAuth');
+  if (state.auth.enabled) switches.push('alarmDropsAuth');
+  if (hasUnenforcedAlarm(state)) switches.push('alarmReplacesApplier');
   return switches;
 }
 
 /**
- * True if a member that restarted during the alarm may behave differently from one that saw it
- * being raised. With auth disabled and only one alarm type it cannot, which avoids evaluating
- * entries twice, notably the large deletes that free up space.
+ * True if a member that restarted enforces other alarms than one that saw them being raised. With
+ * only one alarm type it does not, which avoids evaluating entries twice, notably the large deletes
+ * that free up space.
  */
-function restartsMatter({ auth, alarms }: StateReader): boolean {
+function hasUnenforcedAlarm({ alarms }: StateReader): boolean {
   const { runtimeApplier } = alarms;
   return (
-    auth.enabled ||
     isRaised(alarms, AlarmType.NoSpace) !== (runtimeApplier === 'capped') ||
     isRaised(alarms, AlarmType.Corrupt) !== (runtimeApplier === 'corrupt')
   );

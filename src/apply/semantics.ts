@@ -10,6 +10,12 @@ import type { GoVersion, Reading, Semantics, SourceProfile } from './types.ts';
 const MINOR_VERSIONS = ['3.4', '3.5', '3.6', '3.7'] as const;
 
 /**
+ * The newest release of each minor version that the tables cover. These are the readings while no
+ * member's version is known, so the likeliest comes first.
+ */
+export const NEWEST_KNOWN_RELEASES: readonly string[] = ['3.6.18', '3.7.5', '3.5.37', '3.4.45'];
+
+/**
  * A patch number for each minor version. 0 is its first release, and undefined means no release.
  */
 type Patches = Readonly<Record<(typeof MINOR_VERSIONS)[number], number | undefined>>;
@@ -17,7 +23,8 @@ type Patches = Readonly<Record<(typeof MINOR_VERSIONS)[number], number | undefin
 const never = undefined;
 
 /**
- * The first patch that has each behavior. This table and the next are derived from etcd's releases.
+ * The first patch that has each behavior. These tables are derived from etcd's source code, up to
+ * `NEWEST_KNOWN_RELEASES`. A later patch is assumed to behave like the one before it.
  */
 const SINCE = {
   nestedTxnAuth: { '3.4': 42, '3.5': 28, '3.6': 9, '3.7': 0 },
@@ -33,12 +40,18 @@ const SINCE = {
 /** The first patch that no longer has each behavior. */
 const UNTIL = {
   stripTopLevelRanges: { '3.4': never, '3.5': never, '3.6': never, '3.7': 0 },
-  alarmDropsAuth: { '3.4': never, '3.5': never, '3.6': 0, '3.7': 0 },
+  alarmReplacesApplier: { '3.4': never, '3.5': never, '3.6': 0, '3.7': 0 },
+  alarmDropsAuth: { '3.4': never, '3.5': 36, '3.6': 0, '3.7': 0 },
   storesNoneAlarm: { '3.4': never, '3.5': 0, '3.6': 0, '3.7': 0 },
   authStatusNeedsAdmin: { '3.4': never, '3.5': never, '3.6': never, '3.7': 0 },
   plaintextPasswords: { '3.4': never, '3.5': 0, '3.6': 0, '3.7': 0 },
   v2Requests: { '3.4': never, '3.5': never, '3.6': never, '3.7': 0 },
 } as const satisfies Partial<Record<keyof Semantics, Patches>>;
+
+/** The first patch that has a behavior of `UNTIL` again. */
+const RESTORED = {
+  v2Requests: { '3.4': never, '3.5': never, '3.6': never, '3.7': 4 },
+} as const satisfies Partial<Record<keyof typeof UNTIL, Patches>>;
 
 /** The first patch whose official release was built with each Go version. */
 const BUILT_WITH = {
@@ -56,6 +69,7 @@ export function semanticsOf(version: string): Semantics {
   const reached = (patches: Patches): boolean => hasReached(version, patches);
   return {
     stripTopLevelRanges: !reached(UNTIL.stripTopLevelRanges),
+    alarmReplacesApplier: !reached(UNTIL.alarmReplacesApplier),
     alarmDropsAuth: !reached(UNTIL.alarmDropsAuth),
     nestedTxnAuth: reached(SINCE.nestedTxnAuth),
     putInTxnAuth: reached(SINCE.putInTxnAuth),
@@ -70,7 +84,7 @@ export function semanticsOf(version: string): Semantics {
     goVersion: usualGoVersion(version),
     plaintextPasswords: !reached(UNTIL.plaintextPasswords),
     longPasswordRefused: reached(SINCE.longPasswordRefused),
-    v2Requests: !reached(UNTIL.v2Requests),
+    v2Requests: !reached(UNTIL.v2Requests) || reached(RESTORED.v2Requests),
   };
 }
 
@@ -93,7 +107,9 @@ export function representativeReleases(versions: readonly string[]): string[] {
   const minorVersions = MINOR_VERSIONS.filter(minorVersion =>
     versions.some(version => version.startsWith(`${minorVersion}.`)),
   );
-  const thresholds: readonly Patches[] = [SINCE, UNTIL, BUILT_WITH].flatMap(Object.values);
+  const thresholds: readonly Patches[] = [SINCE, UNTIL, RESTORED, BUILT_WITH].flatMap(
+    Object.values,
+  );
   return minorVersions.flatMap(minorVersion => {
     const patches = new Set([0, ...thresholds.map(first => first[minorVersion] ?? 0)]);
     const releases = [...patches].map(patch => `${minorVersion}.${patch}`);
@@ -136,14 +152,12 @@ export function sourceProfile(
   minLeaseTtl: number,
   maxLearners = DEFAULT_MAX_LEARNERS,
 ): SourceProfile {
-  const known = versions.length === 0 ? FALLBACK_VERSIONS : sortByFrequency(versions);
+  const known = versions.length === 0 ? NEWEST_KNOWN_RELEASES : sortByFrequency(versions);
   const readings = known.flatMap(version => readingsOf(version, voters, maxLearners));
   const isNewer = versions.some(version => parseVersion(version).patch === AFTER_ALL_PATCHES);
   return { readings, minLeaseTtl, ...(isNewer && { isNewer }) };
 }
 
-/** One release of each minor version, for when no member's version is known. */
-const FALLBACK_VERSIONS = ['3.6.14', '3.7.1', '3.5.33', '3.4.45'];
 const DEFAULT_MAX_LEARNERS = 1;
 
 /**
@@ -178,14 +192,17 @@ function readingsOf(version: string, voters: number, maxLearners: number): Readi
     readings = voters === 1 ? pair.reverse() : pair;
   }
   if (isBefore36(version)) readings.push(...otherBuilds(version, semantics));
-  if (!semantics.alarmDropsAuth) return readings;
-  // A member that restarts during an alarm wraps the alarm's applier around the others instead of
-  // replacing them.
+  if (!semantics.alarmReplacesApplier) return readings;
   const restarted = readings.map(reading => ({
     name: `${reading.name}, restarted under the alarm`,
-    semantics: { ...reading.semantics, alarmDropsAuth: false },
+    semantics: restartedUnderAlarm(reading.semantics),
   }));
   return [...readings, ...restarted];
+}
+
+/** A member that starts during an alarm builds its whole stack from the stored alarms. */
+export function restartedUnderAlarm(semantics: Semantics): Semantics {
+  return { ...semantics, alarmReplacesApplier: false, alarmDropsAuth: false };
 }
 
 /** A distribution may have built the release with another Go, which the version does not reveal. */

@@ -10,8 +10,12 @@ export interface Semantics {
   /** Members other than the proposer drop a transaction's top-level ranges before any checks. */
   readonly stripTopLevelRanges: boolean;
   /**
-   * An alarm raised at run time replaces the whole applier stack, including auth. Also false for a
-   * 3.4 or 3.5 member that has restarted since.
+   * Only the alarm that was raised last is enforced, and none once either type has been cleared.
+   * False for a member that has restarted since.
+   */
+  readonly alarmReplacesApplier: boolean;
+  /**
+   * An alarm raised at run time turns auth checks off. False for a member that has restarted since.
    */
   readonly alarmDropsAuth: boolean;
   /** Auth checks extend into nested transactions. */
@@ -48,7 +52,10 @@ export interface Semantics {
    * is truncated.
    */
   readonly longPasswordRefused: boolean;
-  /** Bare v2 requests are decoded (up to 3.6). */
+  /**
+   * Bare v2 requests are decoded, instead of crashing the member. From 3.7.4 on, a member accepts
+   * those that 3.5 left in the log, and so it can also send them to a learner.
+   */
   readonly v2Requests: boolean;
 }
 

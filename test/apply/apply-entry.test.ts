@@ -117,6 +117,12 @@ describe('applyEntry on encoded entries', () => {
     expect(errorOf(() => apply(data, '3.7.1'))).toMatch(/^SOURCE_ENTRY_UNKNOWN entry 42 /);
   });
 
+  test('decodes the v2 requests that 3.5 left in the log of a cluster that now runs 3.7.4', () => {
+    expect(describeApplied(apply(v2Bytes('PUT', '/0/version', '3.5.0'), '3.7.4'))).toBe(
+      'applied; members [] removed [] version=3.5.0',
+    );
+  });
+
   test('decodes v2 requests while any member may run 3.6 or earlier', () => {
     const entry = { type: 0, term: 1, index: 1, data: v2Bytes('PUT', '/0/version', '3.6.0') };
     const profile = sourceProfile(['3.7.1', '3.7.1', '3.6.14'], 3, 2);

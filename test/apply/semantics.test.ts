@@ -8,7 +8,10 @@ import type { Semantics } from '../../src/apply/types.ts';
  */
 const CHANGES: readonly (readonly [keyof Semantics, before: string, from: string, boolean])[] = [
   ['stripTopLevelRanges', '3.6.99', '3.7.0', false],
-  ['alarmDropsAuth', '3.5.99', '3.6.0', false],
+  ['alarmReplacesApplier', '3.5.99', '3.6.0', false],
+  ['alarmDropsAuth', '3.4.99', '3.5.36', false],
+  ['alarmDropsAuth', '3.5.35', '3.5.36', false],
+  ['alarmDropsAuth', '3.5.35', '3.6.0', false],
   ['nestedTxnAuth', '3.4.41', '3.4.42', true],
   ['nestedTxnAuth', '3.5.27', '3.5.28', true],
   ['nestedTxnAuth', '3.6.8', '3.6.9', true],
@@ -36,6 +39,7 @@ const CHANGES: readonly (readonly [keyof Semantics, before: string, from: string
   ['longPasswordRefused', '3.4.27', '3.4.28', true],
   ['longPasswordRefused', '3.5.9', '3.5.10', true],
   ['v2Requests', '3.6.99', '3.7.0', false],
+  ['v2Requests', '3.7.3', '3.7.4', true],
 ];
 
 describe('semanticsOf', () => {

@@ -80,7 +80,7 @@ const TRAPS: readonly (readonly [name: string, script: string, expected: string 
     'ambiguous: as 3.5.30 as the proposer, unlike 3.5.30 as a follower',
   ],
   [
-    'under an alarm 3.4 and 3.5 enforce no auth, except on members restarted since',
+    'under an alarm 3.4 and 3.5 enforce no auth up to 3.5.35, except on members restarted since',
     `
     source 3.5.30
 

@@ -1,6 +1,6 @@
 import { applyEntry } from '../../src/apply/apply-entry.ts';
 import { sameChanges } from '../../src/apply/readings.ts';
-import { semanticsOf, sourceProfile } from '../../src/apply/semantics.ts';
+import { restartedUnderAlarm, semanticsOf, sourceProfile } from '../../src/apply/semantics.ts';
 import type { SourceProfile } from '../../src/apply/types.ts';
 import type { ByteString } from '../../src/base/model/bytes.ts';
 import type { Applied, Change, KeyRecord } from '../../src/base/model/changes.ts';
@@ -105,7 +105,8 @@ export class MemberModel {
   }
 
   #ownProfile(payload: Payload | undefined): SourceProfile {
-    const semantics = semanticsOf(this.#version);
+    const release = semanticsOf(this.#version);
+    const semantics = this.#startedUnderAlarm ? restartedUnderAlarm(release) : release;
     const proposer = payload?.kind === 'v3' && payload.header.id >> 48n === (this.id & 0xffffn);
     const waits = proposer && this.index >= this.#replayedUpTo;
     return {
@@ -116,7 +117,6 @@ export class MemberModel {
           semantics: {
             ...semantics,
             stripTopLevelRanges: semantics.stripTopLevelRanges && !waits,
-            alarmDropsAuth: semantics.alarmDropsAuth && !this.#startedUnderAlarm,
           },
         },
       ],

@@ -111,7 +111,17 @@ test.each([
 test('detects releases that reject different requests', () => {
   expect(mayDiffer(['3.5.30'], ['3.5.30'])).toBe(false);
   expect(mayDiffer(['3.5.30'], ['3.5.16'])).toBe(true);
+  expect(mayDiffer(['3.5.35'], ['3.5.36'])).toBe(true);
   expect(mayDiffer([], ['3.6.14'])).toBe(false);
+});
+
+test.each([
+  ['3.5.33', '3.5.35'],
+  ['3.5.36', '3.5.99'],
+  ['3.6.14', '3.6.99'],
+  ['3.7.1', '3.7.99'],
+])('a newer patch alone is no difference: %s and %s', (primary, standby) => {
+  expect(mayDiffer([primary], [standby])).toBe(false);
 });
 
 test('the cluster version follows the oldest member', () => {

@@ -115,9 +115,9 @@ export async function runHostile(options: HostileOptions): Promise<HostileResult
   });
   const memberIds = [...listed.matchAll(/"ID" : (\d+)/g)].map(([, id]) => id ?? '');
   const generator = new Generator({ seed, line: programs.line, memberIds });
-  // A 3.5 member that restarts under an alarm authorizes requests differently from then on: see
+  // A 3.5 member that restarts under an alarm rejects other requests from then on: see
   // hashes.etcd.test.ts.
-  let mayRaiseAlarms = !semanticsOf(programs.version).alarmDropsAuth;
+  let mayRaiseAlarms = !semanticsOf(programs.version).alarmReplacesApplier;
   const next = (): Operation => {
     const operation = generator.next();
     return operation.method === 'Maintenance/Alarm' && !mayRaiseAlarms ? next() : operation;
