@@ -13,6 +13,7 @@ const SUITES: Readonly<Record<string, string>> = {
   'newest-node': '.ci/run newest-node',
   mutations: 'npm run mutate',
   oracle: `npm run test:oracle -- --seed ${seed}`,
+  'newest-etcd': `npm run test:oracle -- --newest --disturbed --seed ${seed}`,
   faults: `npm run test:faults -- --seed ${seed}`,
   drills: 'npm run drills',
   applications: 'npm run drills -- --only applications --source 3.6 --destination 3.6',
@@ -22,11 +23,13 @@ const SUITES: Readonly<Record<string, string>> = {
   'power-loss': `npm run drills -- --only power-loss --releases 3.5,3.6,3.7 --seed ${seed} --timeout 300`,
 };
 
-/** The exit code of the drills if none has failed, but some lack a tool. */
+/** The exit code of the drills and the oracle if nothing has failed, but a tool or release is missing. */
 const INCOMPLETE = 2;
+/** These suites exist to try certain etcd releases, so the run cannot succeed without them. */
+const MUST_BE_COMPLETE: readonly string[] = ['oracle', 'newest-etcd'];
 
 interface Outcome {
-  readonly hasPassed: boolean;
+  readonly result: 'passed' | 'incomplete' | 'FAILED';
   readonly notRun: readonly string[];
 }
 
@@ -39,7 +42,8 @@ async function run(command: string): Promise<Outcome> {
     if (line.startsWith('not run: ')) notRun.push(line);
   }
   const [code] = await closed;
-  return { hasPassed: code === 0 || (code === INCOMPLETE && notRun.length > 0), notRun };
+  if (code === 0) return { result: 'passed', notRun };
+  return { result: code === INCOMPLETE && notRun.length > 0 ? 'incomplete' : 'FAILED', notRun };
 }
 
 const named = process.argv.slice(2);
@@ -60,8 +64,10 @@ for (const [name, command] of Object.entries(SUITES)) {
   const startedMs = performance.now();
   const outcome = await run(command);
   const minutes = Math.round((performance.now() - startedMs) / 60_000);
-  results.push(`${outcome.hasPassed ? 'passed' : 'FAILED'} in ${minutes} min: ${command}`);
+  results.push(`${outcome.result} in ${minutes} min: ${command}`);
   for (const line of outcome.notRun) notRun.add(line);
-  if (!outcome.hasPassed) process.exitCode = 1;
+  if (outcome.result === 'FAILED') process.exitCode = 1;
+  if (outcome.result === 'incomplete' && MUST_BE_COMPLETE.includes(name))
+    process.exitCode ??= INCOMPLETE;
 }
 console.log(['', ...results, ...notRun].join('\n'));

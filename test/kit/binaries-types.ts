@@ -53,6 +53,16 @@ export function minorVersionOf(version: string): string {
   return version.split('.').slice(0, 2).join('.');
 }
 
+/** True for `3.5.30`, but not for a minor version or a pre-release. */
+export function isRelease(version: string): boolean {
+  return /^\d+\.\d+\.\d+$/.test(version);
+}
+
+/** Before 3.5, etcd's tags are not versions of a Go module. */
+export function hasGoModule(version: string): boolean {
+  return compareVersions(version, '3.5') >= 0;
+}
+
 /** Compares two versions numerically. Negative if the first is older. */
 export function compareVersions(a: string, b: string): number {
   const left = a.split('.').map(Number);

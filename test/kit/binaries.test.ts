@@ -6,6 +6,7 @@ import { type AddressInfo, connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { findNewestReleases } from './binaries-newest.ts';
 import { GO_ARCH } from './binaries-types.ts';
 import { useFakeClock } from './clock.ts';
 import { download } from './download.ts';
@@ -280,5 +281,31 @@ describe('the release for the demo', () => {
     await publish('3.4.23');
     expect(await kit.anyBinaries('3.4')).toMatchObject({ version: '3.4.23' });
     await expect(kit.anyBinaries('3.5')).rejects.toThrow(`${SUMS}: HTTP status 404`);
+  });
+});
+
+describe('the newest releases', () => {
+  /** Installs a `go` that only lists these versions of a module. */
+  function listWithGo(versions: string): void {
+    writeFileSync(join(dir, 'go'), `#!/bin/sh\necho "$4 ${versions}"\n`, { mode: 0o700 });
+  }
+
+  test('are the highest patch of each minor version, without pre-releases', async () => {
+    listWithGo('v3.5.0-alpha.0 v3.5.40 v3.5.9 v3.6.2 v3.6.3-rc.0 v3.9.0-alpha.0 v3.10.0');
+    expect(await findNewestReleases()).toEqual(['3.5.40', '3.6.2', '3.10.0']);
+  });
+
+  test('are never an empty list', async () => {
+    await expect(findNewestReleases()).rejects.toThrow('ENOENT');
+    listWithGo('');
+    await expect(findNewestReleases()).rejects.toThrow('lists no release');
+  });
+
+  test('are fetched like any other, but never replaced by another patch', async () => {
+    install('3.5.39', join(dir, 'installed'));
+    vi.stubEnv('ETCD_BIN_DIR', join(dir, 'installed'));
+    await publish('3.5.40');
+    expect(await kit.binariesFor('3.5.40')).toMatchObject({ line: '3.5', version: '3.5.40' });
+    await expect(kit.binariesFor('3.5.41')).rejects.toThrow('etcd 3.5.41: could not download');
   });
 });

@@ -11,6 +11,8 @@ import {
   compareVersions,
   type EtcdBinaries,
   type Fetched,
+  hasGoModule,
+  isRelease,
   minorVersionOf,
   progress,
   WANTED_RELEASES,
@@ -55,17 +57,23 @@ export function ensureAllBinaries(): Promise<readonly ReleaseResult[]> {
 
 /**
  * Returns the binaries for a version (`3.5.30`), or for the latest wanted patch of a minor version
- * (`3.5`). Another patch release may be substituted. Throws with the reason if none is available.
+ * (`3.5`). Another patch may be substituted for a wanted release, but never for any other. Throws
+ * with the reason if none is available.
  */
 export async function binariesFor(versionOrMinor: string): Promise<EtcdBinaries> {
   const matching = WANTED_RELEASES.filter(
     wanted => wanted.version === versionOrMinor || wanted.line === versionOrMinor,
   );
-  const wanted = matching.at(-1);
-  if (wanted === undefined) throw new Error(`etcd ${versionOrMinor} is not a wanted release`);
+  const wanted = matching.at(-1) ?? otherRelease(versionOrMinor);
   const result = await ensureRelease(wanted);
   if ('reason' in result) throw new Error(`etcd ${versionOrMinor}: ${result.reason}`);
   return result.binaries;
+}
+
+function otherRelease(version: string): WantedRelease {
+  if (!isRelease(version)) throw new Error(`etcd ${version} is not a wanted release`);
+  const line = minorVersionOf(version);
+  return { line, version, debianSuites: [], goModule: hasGoModule(version) };
 }
 
 /**

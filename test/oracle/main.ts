@@ -1,10 +1,11 @@
 import { parseArgs } from 'node:util';
-import { availableReleases, binariesFor } from '../kit/binaries.ts';
-import type { EtcdBinaries } from '../kit/binaries-types.ts';
+import { binariesFor } from '../kit/binaries.ts';
+import { type EtcdBinaries, isRelease } from '../kit/binaries-types.ts';
 import { runCampaign } from './campaign.ts';
 import { runEndToEnd } from './end-to-end.ts';
 import { type FailureTools, reportFailure } from './failure.ts';
 import { storeRegression } from './regression.ts';
+import { selectNewestReleases, selectReleases } from './releases.ts';
 import { replayMember } from './replay.ts';
 import { printResult } from './report.ts';
 import { runOracle } from './run.ts';
@@ -13,10 +14,13 @@ const HELP = `npm run test:oracle -- [options]
 
 Sends random edge-case requests to real etcd members, applies their log with etcd-syncer's code, and compares the
 result with the members' own databases.
-Exits with 0 if nothing differs, and 1 otherwise. A difference is printed, shrunk, and stored under testdata/oracle.
+Exits with 1 if anything differs, with 2 if nothing does but a release could not be found or fetched, and with 0
+otherwise. A difference is printed, shrunk, and stored under testdata/oracle.
 
   --ops <n>              number of requests (20000)
-  --line <line>          a minor version such as 3.5, or one release (default: all available)
+  --line <line>          a minor version such as 3.5, or any one release (default: the releases of the other tests,
+                         and the newest ones in the table of behaviors)
+  --newest               instead, the newest release of each minor version that the Go module proxy lists
   --seed <n>             repeat the same requests; their order varies, since they are sent concurrently
   --members <n>          1 or 3 (1)
   --every <n>            requests between comparisons (2000)
@@ -39,6 +43,7 @@ const { values } = parseArgs({
   options: {
     ops: { type: 'string', default: '20000' },
     line: { type: 'string' },
+    newest: { type: 'boolean', default: false },
     seed: { type: 'string', default: String(Date.now() % 1_000_000) },
     members: { type: 'string', default: '1' },
     every: { type: 'string', default: '2000' },
@@ -73,11 +78,13 @@ const TOOLS: FailureTools = {
 
 if (values['from-wal'] !== undefined) process.exit(await replay(values['from-wal']));
 
-const releases = (await availableReleases()).filter(
-  ({ line, version }) =>
-    values.line === undefined || values.line === line || values.line === version,
-);
-if (releases.length === 0) throw new Error(`no etcd ${values.line ?? ''} release is available`);
+const INCOMPLETE = 2;
+const select = values.newest ? selectNewestReleases : selectReleases;
+const { releases, notRun } = await select(values.line);
+for (const reason of notRun) console.log(`not run: ${reason}`);
+if (releases.length === 0) process.exit(INCOMPLETE);
+if (notRun.length > 0) process.exitCode = INCOMPLETE;
+
 if (values['end-to-end']) {
   const destination = await binariesFor(values.destination);
   for (const source of releases) await endToEnd(source, destination);
@@ -101,8 +108,7 @@ if (values['end-to-end']) {
 
 async function replay(dataDir: string): Promise<number> {
   const version = values.line ?? '';
-  if (!/^\d+\.\d+\.\d+$/.test(version))
-    throw new Error('--line must name a release, such as 3.5.30');
+  if (!isRelease(version)) throw new Error('--line must name a release, such as 3.5.30');
   const outcome = await replayMember({ dataDir, version, voters: Number(values.members) });
   const { entries, expected, failures, model } = outcome;
   console.log(`${entries.length} entries, ${model.ambiguous} of them ambiguous from the log alone`);
