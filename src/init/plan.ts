@@ -130,8 +130,8 @@ function refuseWrongPair({ source, dest, config }: Facts): void {
 }
 
 /**
- * A manager is recognized by its keys, which a copy of its cluster has too. The operator can therefore
- * insist, by leaving nothing to choose.
+ * A manager is recognized by traces that can outlast it, such as keys in a copy of its cluster. The
+ * operator can therefore insist, by leaving nothing to choose.
  */
 function refuseManaged({ given, source, dest }: Facts, configuration: Configuration): void {
   const isInsisted = given.source !== undefined && given.mode !== undefined;

@@ -40,11 +40,11 @@ export async function describeSource(
   return view;
 }
 
-/** Warns if the source is managed by a program that promotes or removes the learner. */
+/** Warns if the source is managed by a program that does not tolerate the learner. */
 export async function checkManager(client: EtcdClient | undefined): Promise<readonly Finding[]> {
   const manager = client && (await detectManager(client));
   if (manager === undefined) return [];
-  const text = `the primary appears to be managed by ${manager}: replication would stop. Use --source=watch with --mode=mirror, which needs no learner`;
+  const text = `the primary appears to be managed by ${manager}. Use --source=watch with --mode=mirror, which needs no learner`;
   return [warning('source managed by', 'SEAT_PROMOTED', text)];
 }
 
