@@ -9,7 +9,14 @@ import { isValidForHost } from '../base/tls/tls-names.ts';
 import type { Side } from '../config/load.ts';
 import { exists, type NewFiles } from './new-files.ts';
 import { MissingInput } from './request.ts';
-import { type Authority, issueCertificate, type Names, newKey, signingRequest } from './x509.ts';
+import {
+  type Authority,
+  issueCertificate,
+  maySign,
+  type Names,
+  newKey,
+  signingRequest,
+} from './x509.ts';
 
 /* Gets etcd-syncer a certificate from one of a cluster's CAs. */
 
@@ -110,12 +117,15 @@ export async function readAuthority(
   if (caKey === undefined || mayIssue === false) return undefined;
   if (mayIssue === undefined) throw missingConsent(caKey);
   const key = privateKeyOf(await readPem(caKey), caKey);
-  const matching = (await readCertificates(ca)).filter(
-    each => each.ca && each.checkPrivateKey(key),
-  );
+  const matching = (await readCertificates(ca)).filter(each => each.checkPrivateKey(key));
   if (matching.length === 0)
     throw new SyncerError('TLS_FILES', `${caKey} is not the key of a CA in ${ca}`);
-  const certificate = matching.reduce(laterToExpire);
+  const signers = matching.filter(maySign);
+  if (signers.length === 0) {
+    const text = `etcd would reject a certificate signed with ${caKey}, because that key's certificate in ${ca} lacks the CA flag or the key usage keyCertSign: use the folder of the cluster's CA, or --issue-certificates=false for signing requests`;
+    throw new SyncerError('TLS_FILES', text);
+  }
+  const certificate = signers.reduce(laterToExpire);
   if (!hasExpired(certificate)) return { certificate, key };
   throw new SyncerError('TLS_EXPIRED', `the CA in ${ca} expired on ${certificate.validTo}`);
 }

@@ -48,6 +48,24 @@ export function namesOf(certificate: X509Certificate): Names {
   return { commonName, hosts: [...hosts, ...addresses] };
 }
 
+/** The DER encoding of the field `version` for version 3. */
+const VERSION_3 = Buffer.from('a003020102', 'hex');
+
+/**
+ * Whether Go accepts signatures from this certificate in a CA file (Certificate.CheckSignatureFrom).
+ * Only version 3 has the extensions that mark a CA, so older versions need no mark.
+ */
+export function maySign({ ca, raw }: X509Certificate): boolean {
+  const fields = contentsOf(contentsOf(raw));
+  return ca || !fields.subarray(0, VERSION_3.length).equals(VERSION_3);
+}
+
+/** Skips the tag and length of a DER element. */
+function contentsOf(element: Buffer): Buffer {
+  const length = element.readUInt8(1);
+  return element.subarray(length < 0x80 ? 2 : 2 + length - 0x80);
+}
+
 export function newKey(type: KeyType): string {
   const { privateKey } =
     type === 'RSA'

@@ -67,6 +67,40 @@ test.for(['rsa:2048', 'ec -pkeyopt ec_paramgen_curve:P-384', 'ed25519'])(
   },
 );
 
+test('a version 1 CA, which has no CA flag, issues and renews certificates', {
+  tags: ['openssl'],
+}, async () => {
+  const { prepare, renew, openssl } = await setUp();
+  const request = 'req -new -key ca.key -subj /CN=ca';
+  // OpenSSL 3.2 added the option, and changed the default of `x509 -req` to version 3.
+  await openssl(`${request} -x509 -x509v1 -config /dev/null -out ca.crt`).catch(async () => {
+    await openssl(`${request} -out ca.csr`);
+    await openssl('x509 -req -in ca.csr -signkey ca.key -out ca.crt');
+  });
+  expect(await openssl('x509 -in ca.crt -noout -text')).toContain('Version: 1');
+  const { cert } = await prepare();
+  expect(await openssl(`verify -CAfile ca.crt ${cert}`)).toContain('OK');
+  expect((await renew()).renewed).toEqual([cert]);
+  expect(await openssl(`verify -CAfile ca.crt ${cert}`)).toContain('OK');
+});
+
+test.for([
+  'subjectKeyIdentifier=hash',
+  'keyUsage=keyCertSign',
+  'basicConstraints=CA:FALSE',
+  'basicConstraints=CA:TRUE\nkeyUsage=digitalSignature',
+])(
+  'a version 3 CA with only %j is refused, as it is by Go',
+  { tags: ['openssl'] },
+  async extensions => {
+    const { pki, prepare, openssl } = await setUp();
+    writeFileSync(join(pki, 'extensions'), extensions);
+    await openssl('req -new -key ca.key -subj /CN=ca -out ca.csr');
+    await openssl('x509 -req -in ca.csr -signkey ca.key -extfile extensions -out ca.crt');
+    await expect(prepare()).rejects.toThrow('lacks the CA flag or the key usage keyCertSign');
+  },
+);
+
 test("the files are private, and lack the CA's key even if ca.crt has it", async () => {
   const { pki, folder, authority, prepare } = await setUp();
   appendFileSync(join(pki, 'ca.crt'), authority.keyPem);
