@@ -49,20 +49,22 @@ export function requireCompatibleVersions(
   source: readonly string[],
   standby: readonly string[],
 ): void {
-  const [sourceMinors, standbyMinors] = [source, standby].map(versions =>
-    versions.map(minorOf),
-  ) as [number[], number[]];
-  const isSupported = [...sourceMinors, ...standbyMinors].every(
-    minor => minor >= FIRST_MINOR && minor <= LAST_MINOR,
-  );
-  const isNotOlder = Math.min(...standbyMinors) >= Math.max(...sourceMinors);
-  const isWithinOneMinor = Math.max(...standbyMinors) <= Math.min(...sourceMinors) + 1;
-  if (isSupported && isNotOlder && isWithinOneMinor) return;
-  const rule = isSupported
-    ? "the standby needs the primary's minor version or the next one"
-    : `replica mode needs etcd 3.${FIRST_MINOR} to 3.${LAST_MINOR}`;
+  const rule = findBrokenRule(source.map(minorOf), standby.map(minorOf));
+  if (rule === undefined) return;
   const text = `the primary runs ${source.join(', ')} and the standby runs ${standby.join(', ')}, but ${rule}`;
   throw new SyncerError('STANDBY_VERSION', text);
+}
+
+/** Takes the minor numbers of each cluster's members. */
+function findBrokenRule(source: readonly number[], standby: readonly number[]): string | undefined {
+  const range = `etcd 3.${FIRST_MINOR} to 3.${LAST_MINOR}`;
+  if (Math.min(...source, ...standby) < FIRST_MINOR) return `replica mode needs ${range}`;
+  if (Math.max(...source, ...standby) > LAST_MINOR)
+    return `this etcd-syncer supports replica mode only with ${range}: upgrade etcd-syncer, which must always precede a new minor version of etcd`;
+  const isNotOlder = Math.min(...standby) >= Math.max(...source);
+  const isWithinOneMinor = Math.max(...standby) <= Math.min(...source) + 1;
+  if (isNotOlder && isWithinOneMinor) return undefined;
+  return "the standby needs the primary's minor version or the next one";
 }
 
 /**

@@ -103,6 +103,8 @@ test.each([
 
 test.each([
   ['3.4.23', '3.4.23', 'needs etcd 3.5 to 3.7'],
+  ['3.7.5', '3.8.0', 'only with etcd 3.5 to 3.7: upgrade etcd-syncer'],
+  ['3.8.0', '3.7.5', 'only with etcd 3.5 to 3.7: upgrade etcd-syncer'],
   ['3.6.14', '3.5.30', "needs the primary's minor version or the next one"],
 ])('the refusal of %s and %s says what is needed', (source, standby, text) => {
   expect(() => requireCompatibleVersions([source], [standby])).toThrow(text);

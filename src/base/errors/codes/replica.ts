@@ -62,7 +62,7 @@ export const REPLICA_ERRORS = {
     what: '--mode=replica does not support this combination of etcd versions at the primary and the standby.',
     why: "Both clusters must run etcd 3.5, 3.6 or 3.7, and the standby must run the primary's minor version or the next one. With auth enabled, the standby needs 3.5.6 or later.",
     action:
-      "Compare the versions with `etcdctl endpoint status` on both clusters. Run the standby on the primary's minor version or the next one, with a current patch release, then start etcd-syncer again. If that is not possible, or the primary runs 3.4, use --mode=mirror.",
+      "Compare the versions with `etcdctl endpoint status` on both clusters. If either is newer than 3.7, upgrade etcd-syncer; until then, a failover needs `etcd-syncer promote --standby-only`. Otherwise run the standby on the primary's minor version or the next one, with a current patch release, then start etcd-syncer again. If that is not possible, or the primary runs 3.4, use --mode=mirror.",
     effect: 'stops',
     appliesTo: ['replica'],
   },
