@@ -26,6 +26,7 @@ import {
   withSavedWrites,
 } from './mirror-recipes.ts';
 import {
+  failedBackInGrace,
   failedOver,
   failedOverWithPassive,
   failingBackWithWatches,
@@ -35,8 +36,10 @@ import {
   interruptedSwitchover,
   interruptedUndo,
   promotedStandby,
+  rehearsingAgain,
   reversed,
   takenOver,
+  undoingFailover,
   withOmittedEntries,
   withPassive,
   withTwoTimelines,
@@ -149,6 +152,9 @@ const RECIPES: Readonly<Record<string, Recipe>> = {
     flags: ['--skip-compaction'],
     record: interruptedSkip('isSkipping', 110),
   },
+  'replica-rehearsing-again': { configuration: 'replica-switchover', record: rehearsingAgain },
+  'replica-undo-failover': { configuration: 'replica-switchover', record: undoingFailover },
+  'failback-grace': { configuration: 'replica-switchover', record: failedBackInGrace },
 };
 const FIRST_PORT = 31_000;
 const PORTS_APART = 20;

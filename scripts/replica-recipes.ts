@@ -69,6 +69,30 @@ export function interruptedUndo(step: string): Recorder {
   return async sample => await killDuring(sample, await rehearse(sample), 'promote --undo', step);
 }
 
+/** Leaves the mark of a second rehearsal, which counts the undo of the first. */
+export async function rehearsingAgain(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample);
+  await sample.operate(['promote', '--rehearsal', '--yes']);
+  await sample.perform('promote --undo');
+  await sample.untilReadyFor('switchover');
+  await stop(await rehearse(sample, syncer));
+}
+
+/** Leaves the undo of a real promotion, which has chosen its epoch. */
+export async function undoingFailover(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample);
+  await failOver(sample);
+  await killDuring(sample, syncer, 'promote --undo', 'seeding');
+}
+
+/** Fails back during the grace of a failover, which moves that grace to the switchover record. */
+export async function failedBackInGrace(sample: Sample): Promise<void> {
+  const syncer = await replicate(sample, ['--lease-grace=600', `--lease-grace-prefix=${DATA}`]);
+  await failOver(sample);
+  await sample.perform('failback');
+  await stop(syncer);
+}
+
 /** Leaves instance 0 as the former active instance, and instance 1 as a warm passive one. */
 export async function withPassive(sample: Sample): Promise<void> {
   const { active, passive } = await startInstances(sample);
