@@ -1,16 +1,49 @@
+import { z } from 'zod';
 import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
 import { formatCountOf } from '../base/util/units.ts';
-import { Reader, WireError } from '../etcd/wire/cursor.ts';
-import type { KeyTest } from './selection.ts';
+import { Reader, WireError, WireType } from '../etcd/wire/cursor.ts';
 
 /* How kube-apiserver lays out its keys and values in etcd. */
 
 const ROOT = '/registry/';
+const NAMESPACES = `${ROOT}namespaces/`;
+const DEFINITIONS = `${ROOT}apiextensions.k8s.io/customresourcedefinitions/`;
 const PROTOBUF = 'k8s\0';
-/** Built-in, encrypted and custom resources, whatever the API server's --etcd-prefix. */
-const VALUE_STARTS = [PROTOBUF, 'k8s:enc:', '{"apiVersion":'];
-/** The fields raw of runtime.Unknown, metadata of the object, and deletionTimestamp of ObjectMeta. */
-const DELETION_TIMESTAMP = [2, 1, 9];
+/** Encryption at rest, and CBOR. */
+const UNREADABLE_STARTS = ['k8s:enc:', '\xd9\xd9\xf7'];
+/** These identify an object whatever the API server's --etcd-prefix. A custom resource is JSON. */
+const VALUE_STARTS = [PROTOBUF, '{"apiVersion":', ...UNREADABLE_STARTS];
+
+/** Field numbers of runtime.Unknown, of any object, of ObjectMeta and of OwnerReference. */
+const UNKNOWN = { raw: 2 };
+const OBJECT = { metadata: 1 };
+const META = { uid: 5, deletionTimestamp: 9, ownerReferences: 13, finalizers: 14 };
+const OWNER = { kind: 1, name: 3, uid: 4, apiVersion: 5 };
+
+const OWNER_JSON = z.object({
+  apiVersion: z.string(),
+  kind: z.string(),
+  name: z.string(),
+  uid: z.string(),
+});
+const OBJECT_JSON = z.object({
+  metadata: z.object({
+    uid: z.string().default(''),
+    deletionTimestamp: z.string().nullish(),
+    ownerReferences: z.array(OWNER_JSON).nullish(),
+    finalizers: z.array(z.string()).nullish(),
+  }),
+});
+
+/** The built-in owners. Only for these does a reference tell the key. */
+const WORKLOADS: ReadonlyMap<string, string> = new Map([
+  ['apps/v1 Deployment', 'deployments'],
+  ['apps/v1 ReplicaSet', 'replicasets'],
+  ['apps/v1 StatefulSet', 'statefulsets'],
+  ['apps/v1 DaemonSet', 'daemonsets'],
+  ['batch/v1 Job', 'jobs'],
+  ['batch/v1 CronJob', 'cronjobs'],
+]);
 
 /** What a deletion releases outside etcd, by the prefix of the objects' keys. */
 const LOSSES = [
@@ -27,37 +60,75 @@ const LOSSES = [
   ['persistentvolumes/', 'PersistentVolume', 'storage that was deleted stays deleted'],
 ] as const;
 
+export type Owner = z.infer<typeof OWNER_JSON>;
+
+export interface Metadata {
+  readonly uid: string;
+  /** True if the object has a deletionTimestamp. */
+  readonly isTerminating: boolean;
+  readonly owners: readonly Owner[];
+  readonly finalizers: readonly string[];
+}
+
 export function isKubernetes(key: ByteString, value: Uint8Array | undefined): boolean {
-  if (key.startsWith(ROOT)) return true;
-  const start = value === undefined ? '' : startOf(value);
-  return VALUE_STARTS.some(each => start.startsWith(each));
+  return key.startsWith(ROOT) || (value !== undefined && startsWithAny(value, VALUE_STARTS));
 }
 
-export function namespaceKey(name: string): ByteString {
-  return utf8ToByteString(`${ROOT}namespaces/${name}`);
+/** True for an object whose metadata is hidden, usually by encryption at rest. */
+export function isUnreadable(value: Uint8Array): boolean {
+  return startsWithAny(value, UNREADABLE_STARTS);
 }
 
-/** Selects a namespace and its objects: RESOURCE/NAMESPACE/NAME, which may follow a group. */
-export function inNamespace(name: string): KeyTest {
-  const own = namespaceKey(name);
-  return key => {
-    if (!key.startsWith(ROOT)) return false;
-    const [first = '', ...rest] = key.slice(ROOT.length).split('/');
-    const [namespace, object] = first.includes('.') || first === 'services' ? rest.slice(1) : rest;
-    return key === own || (namespace === name && object !== undefined);
-  };
-}
-
-/** True if an object is marked for deletion; undefined if it cannot be read, as when encrypted. */
-export function isTerminating(value: Uint8Array): boolean | undefined {
+/** Returns undefined unless the value is a readable object. */
+export function metadataOf(key: ByteString, value: Uint8Array): Metadata | undefined {
+  if (!isKubernetes(key, value) || isUnreadable(value)) return undefined;
   try {
-    if (startOf(value).startsWith(PROTOBUF))
-      return hasField(new Reader(value, PROTOBUF.length), DELETION_TIMESTAMP);
-    return Boolean(JSON.parse(Buffer.from(value).toString()).metadata?.deletionTimestamp);
+    return startsWithAny(value, [PROTOBUF]) ? decodeProtobuf(value) : decodeJson(value);
   } catch (error) {
     if (error instanceof WireError || error instanceof SyntaxError) return undefined;
     throw error;
   }
+}
+
+export function namespaceKey(name: string): ByteString {
+  return utf8ToByteString(NAMESPACES + name);
+}
+
+export function isNamespace(key: ByteString): boolean {
+  return key.startsWith(NAMESPACES);
+}
+
+/** An object's key is RESOURCE/NAMESPACE/NAME, which may follow a group. */
+function namespaceOf(key: ByteString): string | undefined {
+  if (!key.startsWith(ROOT)) return undefined;
+  const [first = '', ...rest] = key.slice(ROOT.length).split('/');
+  const [namespace, object] = first.includes('.') || first === 'services' ? rest.slice(1) : rest;
+  return object === undefined ? undefined : namespace;
+}
+
+/** Returns the objects whose deletion includes this one: its namespace, and its kind's definition. */
+export function containersOf(key: ByteString): { name: string; key: ByteString }[] {
+  const namespace = namespaceOf(key);
+  const [group = '', plural] = key.startsWith(ROOT) ? key.slice(ROOT.length).split('/') : [];
+  const definition = `${DEFINITIONS}${plural}.${group}` as ByteString;
+  return [
+    ...(namespace ? [{ name: 'namespace', key: namespaceKey(namespace) }] : []),
+    ...(group.includes('.') ? [{ name: 'CustomResourceDefinition', key: definition }] : []),
+  ];
+}
+
+/** Selects a namespace and its objects. */
+export function inNamespace(name: string): (key: ByteString) => boolean {
+  const own = namespaceKey(name);
+  return key => key === own || namespaceOf(key) === name;
+}
+
+/** Returns undefined unless the owner is a built-in workload. */
+export function ownerKey(dependent: ByteString, owner: Owner): ByteString | undefined {
+  const resource = WORKLOADS.get(`${owner.apiVersion} ${owner.kind}`);
+  const namespace = namespaceOf(dependent);
+  if (resource === undefined || namespace === undefined) return undefined;
+  return utf8ToByteString(`${ROOT}${resource}/${namespace}/${owner.name}`);
 }
 
 /** Says what does not come back with these keys. */
@@ -70,15 +141,50 @@ export function describeLosses(restored: readonly ByteString[]): string[] {
   });
 }
 
-function startOf(value: Uint8Array): string {
-  return String.fromCharCode(...value.subarray(0, 16));
+function startsWithAny(value: Uint8Array, starts: readonly string[]): boolean {
+  const start = String.fromCharCode(...value.subarray(0, 16));
+  return starts.some(each => start.startsWith(each));
 }
 
-function hasField(reader: Reader, [field, ...path]: readonly number[]): boolean {
-  while (field !== undefined && !reader.done) {
+function decodeJson(value: Uint8Array): Metadata | undefined {
+  const { data } = OBJECT_JSON.safeParse(JSON.parse(Buffer.from(value).toString()));
+  if (data === undefined) return undefined;
+  const { uid, deletionTimestamp, ownerReferences, finalizers } = data.metadata;
+  return {
+    uid,
+    isTerminating: Boolean(deletionTimestamp),
+    owners: ownerReferences ?? [],
+    finalizers: finalizers ?? [],
+  };
+}
+
+function decodeProtobuf(value: Uint8Array): Metadata | undefined {
+  const [object] = fieldsOf(value.subarray(PROTOBUF.length), UNKNOWN.raw);
+  const [meta] = object === undefined ? [] : fieldsOf(object, OBJECT.metadata);
+  if (meta === undefined) return undefined;
+  const textOf = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
+  const textIn = (message: Uint8Array, field: number): string =>
+    fieldsOf(message, field).map(textOf).at(-1) ?? '';
+  return {
+    uid: textIn(meta, META.uid),
+    isTerminating: fieldsOf(meta, META.deletionTimestamp).length > 0,
+    owners: fieldsOf(meta, META.ownerReferences).map(owner => ({
+      apiVersion: textIn(owner, OWNER.apiVersion),
+      kind: textIn(owner, OWNER.kind),
+      name: textIn(owner, OWNER.name),
+      uid: textIn(owner, OWNER.uid),
+    })),
+    finalizers: fieldsOf(meta, META.finalizers).map(textOf),
+  };
+}
+
+/** Returns each occurrence of a length-delimited field. */
+function fieldsOf(message: Uint8Array, field: number): Uint8Array[] {
+  const found: Uint8Array[] = [];
+  for (const reader = new Reader(message); !reader.done; ) {
     const tag = reader.tag();
-    if (tag === field * 8 + 2) return hasField(reader.nested(), path);
-    reader.skip(tag);
+    if (tag === field * 8 + WireType.Bytes) found.push(reader.slice());
+    else reader.skip(tag);
   }
-  return field === undefined;
+  return found;
 }

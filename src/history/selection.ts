@@ -1,4 +1,5 @@
 import { type ByteString, utf8ToByteString } from '../base/model/bytes.ts';
+import { metadataOf } from './kubernetes.ts';
 
 /** Both ends are included. */
 export interface Interval {
@@ -23,8 +24,10 @@ export interface Selection {
   readonly times?: Interval | undefined;
   readonly users?: readonly ByteString[] | undefined;
   readonly onlyDeletes?: boolean | undefined;
-  /** The revisions are a namespace's deletion, whose compacted part `undo` infers from two snapshots. */
-  readonly isDeletion?: boolean;
+  /** With `onlyDeletes`, the puts of Kubernetes objects that are marked for deletion count too. */
+  readonly withMarks?: boolean;
+  /** The deletes that etcd has compacted between two snapshots are inferred by comparing those. */
+  readonly infersDeletes?: boolean;
 }
 
 /** @param parts not empty */
@@ -38,12 +41,22 @@ export function includes({ from, to, parts }: Intervals, value: number): boolean
   return parts?.some(part => includes(part, value)) ?? (from <= value && value <= to);
 }
 
+export function overlaps(intervals: Intervals, { from, to }: Interval): boolean {
+  const { parts = [intervals] } = intervals;
+  return parts.some(part => part.from <= to && from <= part.to);
+}
+
 /** Tests the key and the kind of a write. A delete has no `record`. */
 export function selectsWrite(
-  { onlyDeletes, isSelected }: Selection,
-  { key, record }: { readonly key: ByteString; readonly record?: object | undefined },
+  { onlyDeletes, withMarks, isSelected }: Selection,
+  {
+    key,
+    record,
+  }: { readonly key: ByteString; readonly record?: { value: Uint8Array } | undefined },
 ): boolean {
-  return !(onlyDeletes && record) && isSelected?.(key) !== false;
+  if (!(onlyDeletes && record)) return isSelected?.(key) !== false;
+  if (!withMarks || isSelected?.(key) === false) return false;
+  return metadataOf(key, record.value)?.isTerminating === true;
 }
 
 /**

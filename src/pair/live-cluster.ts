@@ -1,5 +1,6 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { filterHash } from '../checkpoint/checkpoint.ts';
+import { isRehearsing } from '../checkpoint/opening.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import { isActive, readClusterCheckpoints } from '../checkpoint/upstream.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
@@ -48,6 +49,8 @@ export interface LiveCluster extends ClusterFacts {
   readonly pair: Readonly<Record<Side, bigint | undefined>>;
   /** undefined if no pair is configured, or its destination does not answer. */
   readonly primary: Side | undefined;
+  /** True if the pair's standby says that it is in a rehearsal. */
+  readonly hasRehearsal: boolean;
   /** The cluster that the pair had at these endpoints, unless the operator has named them. */
   readonly expectedId?: bigint | undefined;
 }
@@ -78,7 +81,12 @@ export async function findCluster(
     destination: factsOf(destination)?.clusterId,
   };
   const primary = await findPrimary(config, pair.source, source, destination);
-  if (given !== undefined) return { ...given, pair, primary };
+  const hasRehearsal = [given, factsOf(source), factsOf(destination)].some(
+    facts =>
+      facts?.checkpoints.some(isRehearsing) ||
+      facts?.view?.follows.some(({ state }) => state === 'rehearsing'),
+  );
+  if (given !== undefined) return { ...given, pair, primary, hasRehearsal };
   if (primary === undefined && destination instanceof Error) {
     const text = `could not ask the standby whether it has been promoted (${errorText(destination)}): name the cluster that clients use now with --endpoints`;
     throw new SyncerError('CONFIG_INVALID', text);
@@ -88,7 +96,7 @@ export async function findCluster(
   if (found !== undefined) {
     const side = sides[primary ?? 'source'];
     const expectedId = await sourceCluster(side).storedId();
-    return { ...found, context: side, pair, primary, expectedId };
+    return { ...found, context: side, pair, primary, hasRehearsal, expectedId };
   }
   const text =
     'name the cluster that clients use now with --endpoints, or pass the --config of `run`';

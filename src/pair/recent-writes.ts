@@ -70,7 +70,8 @@ async function listWrites(
   const isComplete = await readHistory(client, { after, upTo, signal }, changes => {
     for (const { key, revision, value } of changes) {
       const isSelected =
-        includes(revisions, revision) && selectsWrite(selection, { key, record: value });
+        includes(revisions, revision) &&
+        selectsWrite(selection, { key, record: value && { value } });
       if (isSelected) selected += 1;
       if (selected > MAX_SELECTED) return;
       if (isSelected) keys.add(key);

@@ -26,6 +26,7 @@ test('the commands of the undo guide bring the keys back', async () => {
   await undoFromCluster(guide, example.primary);
   await undoNamespace(guide);
   await undoFromWal(guide, example.primary);
+  await undoFromBackup(guide, example.primary);
   await undoFromHistory(guide, example);
   guide.finish();
 }, 600_000);
@@ -40,7 +41,8 @@ async function undoFromCluster(guide: Guide, primary: Cluster): Promise<void> {
   expect(found).toContain(`revision ${revisions}`);
   const flags = withFlags({ revisions });
   expect(await guide.run('plan', primary.shell, flags)).toMatch(/skip +"\/config\/size"/);
-  expect(await guide.run('apply', primary.shell, flags)).toContain(SETTINGS);
+  await guide.run('apply', primary.shell, { ...flags, exitCode: 3 });
+  expect(await guide.run('applied', primary.shell)).toContain(SETTINGS);
   await primary.shell.run(`rm ${copyFrom(found, /\/var\/tmp\/\S+\.db/)}`);
 }
 
@@ -83,6 +85,13 @@ async function undoFromWal(guide: Guide, primary: Cluster): Promise<void> {
   const flags = withFlags({ revisions, 'etcd-version': version });
   expect(await guide.run('wal-find', primary.shell, flags)).toContain(`revision ${revisions}`);
   await guide.run('wal-undo', primary.shell, flags);
+  expect(await primary.etcdctl('get --prefix /config/')).toBe(SETTINGS);
+}
+
+async function undoFromBackup(guide: Guide, primary: Cluster): Promise<void> {
+  await primary.etcdctl('del /config/color');
+  await compact(primary);
+  await guide.run('backup', primary.shell);
   expect(await primary.etcdctl('get --prefix /config/')).toBe(SETTINGS);
 }
 

@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect } from 'vitest';
 import type { EtcdBinaries } from '../kit/binaries-types.ts';
@@ -25,9 +26,23 @@ export async function fail(...args: string[]): Promise<string> {
   return stderr;
 }
 
+/** Returns the output of an undo that leaves keys out. */
+export async function skip(...args: string[]): Promise<string> {
+  const { code, stdout, stderr } = await run(...args);
+  expect([code, stderr]).toEqual([3, expect.stringContaining('HISTORY_NOT_RESTORED')]);
+  return stdout;
+}
+
 export async function listed(...args: string[]) {
   const lines = (await succeed('history', '--json', ...args)).trim().split('\n');
   return lines.map(line => JSON.parse(line));
+}
+
+/** Writes a pair's configuration beside its data directory, and returns the flag for it. */
+export function configFile(dataDir: string, options: Record<string, unknown>): string {
+  const path = join(dataDir, '..', 'undo.yaml');
+  writeFileSync(path, JSON.stringify({ 'data-dir': dataDir, ...options }));
+  return `--config=${path}`;
 }
 
 /** Runs a write with etcdctl, and returns its revision. */

@@ -9,7 +9,7 @@ import { EtcdCluster } from '../kit/cluster.ts';
 import { readContents } from '../kit/compare.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
-import { fail, listed, run, startRestored, succeed, write } from './commands.ts';
+import { fail, listed, run, skip, startRestored, succeed, write } from './commands.ts';
 
 const programs = await binariesFor('3.6');
 
@@ -140,13 +140,13 @@ test('the overrides bring back expired and changed keys, and a restore their lea
 
   await using restored = await startRestored(programs, [...input, `--revision=${goodRevision}`]);
   expect(await leaseOf(restored)).toMatch(/TTL\(60s\).*leased/);
-  expect(await succeed(...undo, ...input)).toContain('add --ended-leases');
+  expect(await skip(...undo, ...input)).toContain('add --ended-leases');
   expect((await run(...undo, ...input, '--ended-leases=regrant')).stderr).toContain('give one');
   expect(await succeed(...undo, ...input, '--ended-leases=detach')).toContain('1 restored');
   expect(await succeed(...undo, ...input, '--ended-leases=detach')).toContain('already as before');
 
   const wal = [`--from-wal=${cluster.members[0]?.dataDir}`, ...flagsOf(cluster)];
-  expect(await succeed(...undo, ...wal, '--ended-leases=regrant')).toContain('changed since');
+  expect(await skip(...undo, ...wal, '--ended-leases=regrant')).toContain('changed since');
   await succeed(...undo, ...wal, '--ended-leases=regrant', '--overwrite-changed');
   expect(await leaseOf(cluster)).toMatch(/TTL\(600s\).*leased/);
 });

@@ -11,7 +11,7 @@ import { clearAlarms, startPair } from '../oracle/end-to-end.ts';
 import { Generator } from '../oracle/generate.ts';
 import { PASSWORDS } from '../oracle/generate-auth.ts';
 import { OracleLoad, type Requests } from '../oracle/load.ts';
-import { startRestored, succeed, untilRecorded } from './commands.ts';
+import { run, startRestored, untilRecorded } from './commands.ts';
 
 const SEED = Number(process.env.HISTORY_SEED ?? 55);
 const RESTORES = 20;
@@ -170,7 +170,10 @@ test.each(await releasesForLongSuites(1))(
       await untilRecorded(syncer);
       const undo = async (...args: string[]) => {
         const all = [range, '--overwrite-changed', '--json', `--work-dir=${folder}`, ...common];
-        const { keys } = JSON.parse(await succeed('undo', ...all, ...args));
+        const { code, stdout, stderr } = await run('undo', ...all, ...args);
+        expect(stdout, stderr).not.toBe('');
+        const { keys, applied, complete } = JSON.parse(stdout);
+        expect(code, stderr).toBe(applied && !complete ? 3 : 0);
         return keys as { action: string }[];
       };
       const inputs = [`--data-dir=${syncer.dataDir}`, '--from-cluster'];

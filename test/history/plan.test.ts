@@ -39,13 +39,18 @@ async function record(...requests: Uint8Array[]) {
   const parent = recording.dataDir.path;
   const workspace = await Workspace.create({ parent, historyRoot: undefined });
   const stored = await readTimelines(recording.dataDir.timelines, workspace);
-  const plan = async (timelines: Timeline[], selection: Selection): Promise<string[]> => {
+  const plan = async (
+    timelines: Timeline[],
+    selection: Selection,
+    deletionBegan?: number,
+  ): Promise<string[]> => {
     const span = await findSpan(timelines, selection);
     const nameOf = (key: ByteString) => key;
-    await using read = await RevertPlan.read({ timelines, span, selection, nameOf, workspace });
+    const options = { timelines, span, selection, nameOf, deletionBegan, workspace };
+    await using read = await RevertPlan.read(options);
     return read.keys.map(
-      ({ key, before, laterRevision }) =>
-        `${key}=${before ? read.oldValue(before) : '-'}${laterRevision ? ` (${laterRevision})` : ''}`,
+      ({ key, before, laterRevision, obstacle }) =>
+        `${key}=${obstacle?.action ?? (before ? read.oldValue(before) : '-')}${laterRevision ? ` (${laterRevision})` : ''}`,
     );
   };
   return {
@@ -200,10 +205,10 @@ test.each<[Uint8Array[], string]>([
   [[ACTIVE], 'none'],
   [[ACTIVE, TERMINATING, compact(3), del(NAMESPACE)], 'began to terminate before'],
   [[put(NAMESPACE, 'k8s:enc:aescbc:v1:key')], 'none'],
-  [[put(NAMESPACE, 'k8s:enc:aescbc:v1:key'), del(NAMESPACE)], 'encrypted'],
+  [[put(NAMESPACE, 'k8s:enc:1'), put(NAMESPACE, 'k8s:enc:2'), del(NAMESPACE)], 'encrypted'],
 ])("a namespace's deletion %#", async (requests, expected) => {
   await using input = await record(...requests);
-  const found = await findDeletion(input.rows, 'shop', {}, input.workspace).then(
+  const found = await findDeletion({ ...input, timelines: input.rows }, 'shop', {}).then(
     deletion => (deletion ? `${deletion.from}..${deletion.to}` : 'none'),
     error => error.message,
   );
@@ -219,7 +224,9 @@ const SLOW_DELETION = [
 
 async function scopeOf(timelines: Timeline[], workspace: Workspace, flags = {}) {
   const given = selectionOf({ namespace: 'shop', ...flags });
-  return await findScope({ timelines, given, namespace: 'shop', isPartial: false, workspace });
+  const deletion = await findDeletion({ timelines, workspace }, 'shop', given);
+  const request = { timelines, given, deletion, workspace };
+  return await findScope({ ...request, namespace: 'shop', isPartial: false });
 }
 
 test.each([
@@ -269,6 +276,78 @@ test.each([
   expect(await scopeOf(input.stored, input.workspace, flags)).toMatchObject({ isInferred });
 });
 
+const CLAIM = '/registry/persistentvolumeclaims/shop/orders';
+const live = (n: number): string => `{"metadata":{},"n":${n}}`;
+const marked = (n: number): string => `{"metadata":{"deletionTimestamp":"t"},"n":${n}}`;
+const DELETES = { onlyDeletes: true, withMarks: true };
+/** An object is created in revision 2, updated in 3, marked in 4, and deleted in 7. */
+const deletionOf = (...values: string[]) => [...values.map(each => put(CLAIM, each)), del(CLAIM)];
+const GRACEFUL = deletionOf(live(1), live(2), marked(3), marked(4), marked(5));
+
+test.each<[string, Selection]>([
+  ['all deletes', DELETES],
+  ['the delete', only(7)],
+  ['the end of the deletion', only(6, 7)],
+  ['the whole deletion', only(4, 5, 6, 7)],
+  ['the mark and the delete', only(4, 7)],
+])('an object comes back as it was before its mark if %s is selected', async (_, selection) => {
+  await using input = await record(...GRACEFUL);
+  for (const timelines of [input.stored, input.rows])
+    expect(await input.plan(timelines, selection)).toEqual([`${CLAIM}=${live(2)}`]);
+});
+
+test.each<[string, Uint8Array[], number, string]>([
+  ['was created again', [...GRACEFUL, ...deletionOf(live(6), marked(7))], 10, live(6)],
+  ['was put back with its mark', [...GRACEFUL, ...deletionOf(marked(5))], 9, live(2)],
+  ['was marked before a compaction', [...GRACEFUL, compact(4)], 7, 'terminating'],
+  ['was marked just after a compaction', [...GRACEFUL, compact(3)], 7, live(2)],
+])('the last delete of an object that %s', async (_, requests, revision, expected) => {
+  await using input = await record(...requests);
+  expect(await input.plan(input.rows, only(revision))).toEqual([`${CLAIM}=${expected}`]);
+});
+
+test('the deletes include the mark of an object that is still terminating', async () => {
+  await using input = await record(...GRACEFUL.slice(0, -1), put('other', marked(1)));
+  expect(await input.plan(input.rows, DELETES)).toEqual([`${CLAIM}=${live(2)}`]);
+});
+
+test('an earlier snapshot has an object whose mark was compacted', async () => {
+  await using input = await record(...GRACEFUL, compact(5));
+  const timelines = await copies(input.recording, 1);
+  expect(await input.plan(timelines, only(7))).toEqual([`${CLAIM}=${live(1)}`]);
+});
+
+test.each<[string, Selection, number | undefined, string]>([
+  ['all deletes', DELETES, undefined, 'unreadable'],
+  ['the delete', only(7), undefined, 'unreadable'],
+  ['the delete, with the start of the deletion', only(7), 4, 'k8s:enc:2'],
+  ['the delete, which is the whole deletion', only(7), 7, 'k8s:enc:5'],
+  ['the puts before the delete', only(4, 5, 6, 7), undefined, 'k8s:enc:2'],
+  ['every update', only(3, 4, 5, 6, 7), undefined, 'k8s:enc:1'],
+])('for an encrypted object, the plan for %s', async (_, selection, began, expected) => {
+  await using input = await record(...deletionOf(...[1, 2, 3, 4, 5].map(n => `k8s:enc:${n}`)));
+  expect(await input.plan(input.rows, selection, began)).toEqual([`${CLAIM}=${expected}`]);
+});
+
+test('a range from one delete to another does not tell where encrypted objects were marked', async () => {
+  const [owner, pod] = ['/registry/deployments/shop/web', '/registry/pods/shop/web'];
+  const puts = [owner, pod, owner, pod].map(key => put(key, 'k8s:enc:'));
+  await using input = await record(...puts, del(pod), put(owner, 'k8s:enc:'), del(owner));
+  const unreadable = [owner, pod].map(key => `${key}=unreadable`);
+  expect(await input.plan(input.rows, only(6, 7, 8))).toEqual(unreadable);
+});
+
+test('the deletes between two snapshots are inferred only on request', async () => {
+  const early = [put('a', '1'), put('b', '1'), put('c', '1')];
+  const lost = [del('a'), put('b', '2'), del('c'), put('c', '2')];
+  await using input = await record(...early, ...lost, compact(8));
+  const timelines = await copies(input.recording, 3);
+  const inferring = { onlyDeletes: true, infersDeletes: true };
+  expect(await input.plan(timelines, { onlyDeletes: true })).toEqual([]);
+  expect(await input.plan(timelines, inferring)).toEqual(['a=1', 'c=1 (8)']);
+  await expect(input.plan(timelines, { ...inferring, ...only(6) })).rejects.toThrow('5 to 8');
+});
+
 type Value = string | undefined;
 
 test.each<[Value, Value, Value, number, Overrides, string]>([
@@ -287,7 +366,14 @@ test.each<[Value, Value, Value, number, Overrides, string]>([
 ])(
   'from %s to %s, now %s, later write %i, %j: %s',
   (was, bad, now, laterRevision, overrides, action) => {
-    const fields = { createRevision: 2, modRevision: 2, lease: 0n, offset: 0, length: 0 };
+    const fields = {
+      createRevision: 2,
+      modRevision: 2,
+      lease: 0n,
+      offset: 0,
+      length: 0,
+      isMarked: false,
+    };
     const planned = {
       key: 'k' as ByteString,
       before: was === undefined ? undefined : fields,

@@ -1,6 +1,5 @@
 // @module-tag nightly
 
-import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
@@ -8,18 +7,12 @@ import type { EtcdCluster } from '../kit/cluster.ts';
 import { PromotePair } from '../kit/promote-pair.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { succeed as operate } from '../replica/kit/operator.ts';
-import { fail, succeed, untilRecorded, write } from './commands.ts';
+import { configFile, fail, skip, succeed, untilRecorded, write } from './commands.ts';
 
 const programs = await binariesFor('3.6');
 
 async function keysOf(cluster: EtcdCluster): Promise<string[]> {
   return (await cluster.etcdctl(['get', '/', '--prefix'])).split('\n').filter(Boolean);
-}
-
-function configFile(dataDir: string, options: Record<string, unknown>): string {
-  const path = join(dataDir, '..', 'undo.yaml');
-  writeFileSync(path, JSON.stringify({ 'data-dir': dataDir, ...options }));
-  return `--config=${path}`;
 }
 
 test("after a failover, undo finds the promoted mirror and its keys' names", async () => {
@@ -59,7 +52,7 @@ test("after a failover, undo finds the promoted mirror and its keys' names", asy
     'OLD primary',
   );
   await source.members[0]?.stop('SIGKILL');
-  expect(await succeed(...undo, config, '--apply')).toMatch(/new primary.*2 writes.*2 restored/s);
+  expect(await skip(...undo, config, '--apply')).toMatch(/new primary.*2 writes.*2 restored/s);
   // The checkpoint has the mapping too.
   await succeed(
     'undo',

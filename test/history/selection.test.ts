@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { utf8ToByteString } from '../../src/base/model/bytes.ts';
 import { parseRevisions, selectionOf } from '../../src/cli/history/selection.ts';
-import { inNamespace, isTerminating } from '../../src/history/kubernetes.ts';
+import { inNamespace, metadataOf } from '../../src/history/kubernetes.ts';
 import { includes, keyTestOf } from '../../src/history/selection.ts';
 
 test.each([
@@ -57,6 +57,8 @@ test('an object in protobuf is terminating if it has a deletion timestamp', () =
   const field = (number: number, ...bytes: number[]) => [number * 8 + 2, bytes.length, ...bytes];
   const object = (...metadata: number[]) =>
     Uint8Array.of(...Buffer.from('k8s\0'), ...field(1), ...field(2, ...field(1, ...metadata)));
+  const isTerminating = (value: Uint8Array) =>
+    metadataOf(utf8ToByteString('any'), value)?.isTerminating;
   expect(isTerminating(object(...field(8, 8, 1)))).toBe(false);
   expect(isTerminating(object(...field(8, 8, 1), ...field(9, 8, 1)))).toBe(true);
   expect(isTerminating(object(...field(9)).subarray(0, 9))).toBeUndefined();

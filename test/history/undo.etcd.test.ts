@@ -12,7 +12,7 @@ import { readContents } from '../kit/compare.ts';
 import { Pair } from '../kit/pair.ts';
 import { Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
-import { fail, listed, startRestored, succeed, untilRecorded, write } from './commands.ts';
+import { fail, listed, skip, startRestored, succeed, untilRecorded, write } from './commands.ts';
 
 const programs = await binariesFor('3.6');
 
@@ -72,8 +72,8 @@ test('undo takes back each kind of write, and leaves alone what has changed sinc
   ]);
   expect(await write(source, 'get', 'any')).toBe(last);
 
-  expect(await succeed(...undo, '--apply')).toContain('3 restored, 1 reverted, 1 deleted');
-  expect(await succeed(...undo, '--apply')).toContain('5 left alone (already as before)');
+  expect(await skip(...undo, '--apply')).toContain('3 restored, 1 reverted, 1 deleted');
+  expect(await skip(...undo, '--apply')).toContain('5 left alone (already as before)');
   expect(await write(source, 'get', 'any')).toBe(last + 1);
   expect((await source.etcdctl(['get', '--prefix', '/'])).split('\n').join(' ')).toBe(
     '/app/a good /app/leased good /app/recreated newer /app/z good /config good /innocent stays ',

@@ -16,20 +16,25 @@ const run = promisify(execFile);
  * on.
  */
 export class KubeApi implements AsyncDisposable {
+  readonly kubeconfig: string;
   readonly #kubectl: string;
-  readonly #kubeconfig: string;
   readonly #dir: string;
   readonly #child: ChildProcess;
 
   private constructor(kubectl: string, dir: string, kubeconfig: string, child: ChildProcess) {
     this.#kubectl = kubectl;
     this.#dir = dir;
-    this.#kubeconfig = kubeconfig;
+    this.kubeconfig = kubeconfig;
     this.#child = child;
   }
 
   /** Starts kube-apiserver, backed by the given etcd endpoints. */
-  static async start(kubectl: string, program: string, etcd: readonly string[]): Promise<KubeApi> {
+  static async start(
+    kubectl: string,
+    program: string,
+    etcd: readonly string[],
+    flags: readonly string[] = [],
+  ): Promise<KubeApi> {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-kube-'));
     const file = (name: string, text: string): string => {
       writeFileSync(join(dir, name), text, { mode: 0o600 });
@@ -57,6 +62,7 @@ export class KubeApi implements AsyncDisposable {
         `--service-account-signing-key-file=${key}`,
         '--service-cluster-ip-range=10.96.0.0/16',
         '--endpoint-reconciler-type=none',
+        ...flags,
       ],
       { stdio: ['ignore', log, log] },
     );
@@ -102,7 +108,7 @@ export class KubeApi implements AsyncDisposable {
    * output on failure.
    */
   async run(program: string, args: readonly string[]): Promise<string> {
-    const env = { ...process.env, KUBECONFIG: this.#kubeconfig };
+    const env = { ...process.env, KUBECONFIG: this.kubeconfig };
     return (await run(program, args, { env, maxBuffer: 1 << 24 })).stdout;
   }
 

@@ -12,6 +12,7 @@ import { printRawValue, type RawChoice, rawOption } from './raw.ts';
 import { describeUnsearched, jsonLines, type ListStyle, textLines } from './report.ts';
 import {
   addSelectionFlags,
+  hasSelection,
   type SelectionFlags,
   selectionOf,
   withFixedTimes,
@@ -70,7 +71,7 @@ async function printHistory(
     flags.json ? JSON.stringify({ type: 'end', entries }) : `${formatEntries(entries)} listed.`,
   ]);
   const knowsCluster = input.cluster !== undefined || namesCluster(input.context.config);
-  if (hasWrites && knowsCluster && !flags.json && Object.values(selection).some(Boolean)) {
+  if (hasWrites && knowsCluster && !flags.json && hasSelection(flags)) {
     const undo = withFixedTimes(line, flags).forCommand('undo').without('--values', '--all-keys');
     process.stderr.write(`To plan the undo of these writes:\n  ${undo}\n`);
   }

@@ -6,14 +6,15 @@ import { formatCountOf } from '../../base/util/units.ts';
 import type { ListedEntry, ListItem } from '../../history/list.ts';
 import type { KeyWrite } from '../../history/replay/replay.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
-import { ALWAYS, type Interval, type Intervals, type Selection } from '../../history/selection.ts';
+import { ALWAYS, overlaps, type Selection } from '../../history/selection.ts';
 import type { TimeMark } from '../../history/store/time-marks.ts';
-import { compactedBetween } from '../../history/undo/span.ts';
+import { compactedBetween, infersDeletesIn } from '../../history/undo/span.ts';
 import { quoteReadable, readableJson, requoteReadable } from '../terminal/readable.ts';
 import { describeUncertainty } from './input.ts';
 
 const KEYS_PER_ENTRY = 10;
-const COMPACTED = ", because of a compaction. A member's WAL may have the rest: see --from-wal";
+const COMPACTED =
+  ", because of a compaction. A member's WAL or a backup may have the rest: see --from-wal and --snapshot";
 
 export interface ListStyle {
   readonly values?: boolean;
@@ -53,22 +54,20 @@ export function* jsonLines(item: ListItem, style: ListStyle): Generator<string> 
  */
 export function describeUnsearched(
   timelines: readonly Timeline[],
-  { revisions = ALWAYS, times = ALWAYS }: Selection,
+  selection: Selection,
   fromMs = 0,
 ): string[] {
+  const { revisions = ALWAYS, times = ALWAYS } = selection;
   const { start, rowsUpTo } = required(timelines[0], 'a timeline');
-  const { parts = [revisions] }: Intervals = revisions;
-  const lacks = ({ from, to }: Interval): boolean =>
-    parts.some(part => part.from <= to && from <= part.to);
   const warnings = compactedBetween(timelines)
-    .filter(lacks)
+    .filter(range => overlaps(revisions, range) && !infersDeletesIn(selection, range))
     .map(({ from, to }) => `revisions ${from} to ${to} were not searched${COMPACTED}`);
   if (times.from > start.timeMs) return warnings;
   if (times.from > 0) {
     const time = new Date(Math.max(fromMs, start.timeMs)).toISOString();
     return [`only the writes since ${time} were searched, where the history begins`, ...warnings];
   }
-  if (start.revision <= 1 || !lacks({ from: 2, to: start.revision })) return warnings;
+  if (start.revision <= 1 || !overlaps(revisions, { from: 2, to: start.revision })) return warnings;
   const reason = rowsUpTo === undefined ? '' : COMPACTED;
   return [`only the writes after revision ${start.revision} were searched${reason}`, ...warnings];
 }

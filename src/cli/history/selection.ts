@@ -70,6 +70,19 @@ export function selectionOf(flags: SelectionFlags, nameOf?: Mapping): Selection 
   };
 }
 
+/** Exclusions alone select nothing in particular. */
+export function hasSelection(flags: SelectionFlags): boolean {
+  return (
+    choosesWrites(flags) ||
+    (flags.key ?? flags.keyPrefixes ?? flags.match ?? flags.namespace) !== undefined
+  );
+}
+
+/** True if the flags tell some of a key's writes from its others. */
+export function choosesWrites({ revisions, since, until, user, deletes }: SelectionFlags): boolean {
+  return (revisions ?? since ?? until ?? user ?? deletes) !== undefined;
+}
+
 /** --key, --prefix and --match add to each other. --namespace and the exclusions narrow that. */
 function selectedKeys(flags: SelectionFlags, nameOf?: Mapping): KeyTest | undefined {
   const { keyPrefixes = [], match = [], excludedPrefixes = [], exclude = [], namespace } = flags;

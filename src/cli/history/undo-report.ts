@@ -1,35 +1,24 @@
+import type { ByteString } from '../../base/model/bytes.ts';
 import { printable } from '../../base/util/printable.ts';
 import { formatCount, formatCountOf } from '../../base/util/units.ts';
 import { isActive } from '../../checkpoint/upstream.ts';
 import { ownEndpoints } from '../../clusters/identity.ts';
 import { describeLosses } from '../../history/kubernetes.ts';
-import type { Timeline } from '../../history/replay/timeline.ts';
-import { ALWAYS, type Intervals, includes, type Selection } from '../../history/selection.ts';
-import { ACTIONS, type Action, isWrite, type Overrides } from '../../history/undo/decide.ts';
-import type { RevertPlan } from '../../history/undo/plan.ts';
-import type { Scope } from '../../history/undo/scope.ts';
-import { compactedBetween } from '../../history/undo/span.ts';
-import type { KeyAction } from '../../history/undo/undo.ts';
+import type { Intervals } from '../../history/selection.ts';
+import { ACTIONS, type Action, isWrite, type KeyAction } from '../../history/undo/decide.ts';
 import { describeCluster, type LiveCluster, sideOf } from '../../pair/live-cluster.ts';
 import { quoteReadable, readableJson } from '../terminal/readable.ts';
 import { runnable } from '../terminal/runnable.ts';
-import { describeUncertainty, type HistoryInput } from './input.ts';
-import { describeUnsearched, keyFields } from './report.ts';
-import { formatRevisions } from './selection.ts';
+import { describeUncertainty } from './input.ts';
+import { keyFields } from './report.ts';
+import { type Coverage, describeOmissions, describeShortfalls } from './undo-coverage.ts';
 
-export interface UndoReport {
+export interface UndoReport extends Coverage {
   readonly cluster: LiveCluster;
-  readonly timeline: Timeline;
-  readonly selection: Selection;
-  readonly plan: RevertPlan;
-  /** Why the plan may not know all later writes. */
-  readonly blindSpot: string | undefined;
-  /** The parts of the selection that the plan leaves out. */
-  readonly omissions: readonly string[];
   readonly actions: readonly KeyAction[];
   /** Of the keys that are, or would be, written. */
   readonly endedLeases: number;
-  readonly overrides: Overrides;
+  readonly withUnknownOwners: readonly KeyAction[];
   readonly isApplied: boolean;
   readonly applyCommand: string;
 }
@@ -42,17 +31,26 @@ const WORDING: Readonly<Record<Action, string>> = {
   changed: 'changed since',
   'lease-ended': 'lease has ended',
   refused: 'refused',
+  terminating: 'would be deleted again',
+  unreadable: 'encrypted',
 };
 
 const OVERRIDES: Readonly<Partial<Record<Action, string>>> = {
   changed: 'To write the keys that have changed since, add --overwrite-changed.',
   'lease-ended': 'To write the keys whose lease has ended, add --ended-leases=5m or =detach.',
+  terminating:
+    'Kubernetes would delete the skipped objects again. Select their owners too, wait until a terminating namespace is gone, or read an input that reaches back further, such as a backup.',
+  unreadable:
+    'The encrypted objects may be marked for deletion, and Kubernetes would then delete them again. Find the first write of their deletion with `history`, without --deletes, and pass its revision as --deletion-began. For an object without finalizers or a grace period, that is the delete itself.',
 };
 
 export function* planLines(report: UndoReport): Generator<string> {
-  const { cluster, timeline, selection, plan, blindSpot, actions } = report;
-  const range = describeRevisions(selection.revisions ?? plan.revisions);
-  yield `Plan to undo ${range} (timeline ${timeline.id}) in ${describeCluster(cluster)}:`;
+  const { cluster, first, plan, backup, actions } = report;
+  const blindSpot = blindSpotOf(report);
+  const subject = backup
+    ? `put back the keys of ${printable(backup.path)} (revision ${plan.endRevision})`
+    : `undo ${describeRevisions(revisionsOf(report))} (timeline ${first.id})`;
+  yield `Plan to ${subject} in ${describeCluster(cluster)}:`;
   for (const each of actions) yield describeKey(each);
   yield* describeUncertainty(plan.uncertain);
   if (blindSpot !== undefined && actions.some(({ action }) => action === 'restore'))
@@ -81,86 +79,92 @@ export function* resultLines(
 }
 
 export function undoJson(report: UndoReport): string {
-  const { cluster, timeline, selection, plan, blindSpot, actions, isApplied } = report;
+  const { cluster, first, plan, actions, isApplied } = report;
   return readableJson({
     applied: isApplied,
+    complete: describeShortfalls(report, actions).length === 0,
     cluster_id: cluster.clusterId.toString(16),
     endpoints: ownEndpoints('source', cluster.context.config),
-    timeline: timeline.id,
-    revisions: selection.revisions ?? plan.revisions,
+    timeline: first.id,
+    revisions: revisionsOf(report),
     counts: Object.fromEntries(countsOf(actions)),
     auth_changes: plan.authChanges,
-    later_writes_unknown: blindSpot,
+    later_writes_unknown: blindSpotOf(report),
     uncertain: plan.uncertain,
     warnings: warningsOf(report),
-    keys: actions.map(({ planned, action, refusal }) => ({
+    keys: actions.map(({ planned, action, reason, refusal }) => ({
       action,
       ...keyFields(planned.key),
-      reason: refusal?.message,
+      reason: reason ?? refusal?.message,
     })),
   });
 }
 
-/** @param lag says that the cluster has later writes than the input */
-export function describeOmissions(
-  { timelines, isPartial }: HistoryInput,
-  given: Selection,
-  { selection, omitted }: Scope,
-  lag: string | undefined,
-): string[] {
-  if (selection.isDeletion) {
-    const gaps = compactedBetween(timelines).filter(({ to }) =>
-      includes(selection.revisions ?? ALWAYS, to),
-    );
-    return [
-      ...gaps.map(
-        ({ from, to }) =>
-          `etcd has compacted revisions ${from} to ${to}. The objects that were deleted in them come back as they were in revision ${from - 1}, if they existed then`,
-      ),
-      ...(omitted
-        ? [
-            `this plan has only the namespace's deletion. For the other selected writes, repeat the command, but with --revisions=${formatRevisions(omitted)}`,
-          ]
-        : []),
-    ];
-  }
-  const isOpen = [given.revisions, given.times].every(each => (each ?? ALWAYS).to === ALWAYS.to);
-  const later = `${lag}, so later writes were not searched: list them with \`etcd-syncer history --from-cluster\`, and undo them with --revisions`;
-  return [
-    ...(isPartial
-      ? [
-          'the input does not cover all of the selection, so this plan has the writes that `history` lists',
-        ]
-      : []),
-    ...describeUnsearched(timelines, given, selection.times?.from),
-    ...(lag && (isOpen || isPartial) ? [runnable(later)] : []),
-  ];
+function revisionsOf({ scope, plan, backup }: UndoReport): Intervals | undefined {
+  return backup ? undefined : (scope.selection.revisions ?? plan.revisions);
+}
+
+/** Says why the plan may not know all later writes. */
+function blindSpotOf({ plan, lag }: UndoReport): string | undefined {
+  return plan.blindSpot ?? lag;
 }
 
 function warningsOf(report: UndoReport): string[] {
-  const { cluster, omissions, plan, actions, endedLeases, overrides } = report;
+  const { cluster, plan, flags, endedLeases } = report;
   const isOldSource =
     cluster.primary === 'destination' && sideOf(cluster, cluster.clusterId) === 'source';
   const upstream = cluster.checkpoints.find(isActive)?.clusterId.toString(16);
-  const restored = actions.filter(({ action }) => action === 'restore');
   const leases = formatCountOf(endedLeases, 'ended lease');
   const warnings = [
     isOldSource && 'the standby has been promoted, so clients should no longer use this cluster',
+    cluster.hasRehearsal &&
+      runnable(
+        'the standby is in a rehearsal, which this command does not end. For that, run `etcd-syncer promote --undo`',
+      ),
     upstream &&
       `this cluster is a standby of cluster ${upstream}. For keys that are replicated from there, undo the writes there instead`,
-    ...omissions,
+    ...describeOmissions(report),
     plan.authChanges > 0 &&
       `${formatCountOf(plan.authChanges, 'change')} to users and roles in this range will not be undone`,
     plan.outOfScope > 0 &&
       `${formatCountOf(plan.outOfScope, 'write')} concerned keys that were not replicated to this cluster, and will not be undone`,
     endedLeases > 0 &&
-      overrides.endedLeases !== undefined &&
-      (overrides.endedLeases === 'detach'
+      flags.endedLeases !== undefined &&
+      (flags.endedLeases === 'detach'
         ? `the keys of ${leases} will never expire`
         : `the keys of ${leases} will expire again, unless the owners renew them`),
-    ...describeLosses(restored.map(({ planned }) => planned.key)),
+    ...kubernetesWarnings(report),
   ];
   return warnings.filter(each => typeof each === 'string');
+}
+
+function kubernetesWarnings({ plan, actions, withUnknownOwners }: UndoReport): string[] {
+  const keysOf = (some: readonly KeyAction[]): ByteString[] => some.map(each => each.planned.key);
+  const written = keysOf(actions.filter(({ action }) => isWrite(action)));
+  const warn = (concerned: ReadonlySet<ByteString>, text: string): string[] => {
+    const [key, ...others] = written.filter(each => concerned.has(each));
+    const more = others.length === 0 ? '' : ` and ${formatCount(others.length)} more`;
+    return key === undefined ? [] : [`${quoteReadable(key)}${more}: ${text}`];
+  };
+  return [
+    ...warn(
+      plan.assumedUnmarked,
+      'encryption hides whether the deletion began before the selected writes. If it did, Kubernetes deletes the object again',
+    ),
+    ...warn(
+      plan.stale,
+      'etcd has compacted the start of the deletion, so the last updates before it may be missing',
+    ),
+    ...warn(
+      plan.orphaning,
+      'the deletion has orphaned the dependents. Built-in controllers adopt theirs again. For any others, also undo the puts that removed their owner references',
+    ),
+    ...warn(
+      new Set(keysOf(withUnknownOwners)),
+      'the owner is not part of this plan, and could not be checked. If it is gone, Kubernetes deletes the object again',
+    ),
+    ...describeLosses(keysOf(actions.filter(({ action }) => action === 'restore'))),
+  ];
 }
 
 function describeRevisions(revisions: Intervals | undefined): string {
@@ -170,13 +174,14 @@ function describeRevisions(revisions: Intervals | undefined): string {
   return `${from === to ? 'revision' : 'revisions'} ${texts.join(', ')}`;
 }
 
-function describeKey({ planned, action, overwrites, refusal }: KeyAction): string {
+function describeKey({ planned, action, overwrites, reason, refusal }: KeyAction): string {
   const key = quoteReadable(planned.key);
   if (isWrite(action)) return `  ${action.padEnd(7)} ${key}${overwrites ? ' (changed since)' : ''}`;
   const later = action === 'changed' && planned.laterRevision > 0;
+  const cause = reason ?? (refusal && String(refusal.details.etcd));
   const detail = later
     ? `, in revision ${planned.laterRevision}`
-    : refusal && `: ${printable(String(refusal.details.etcd))}`;
+    : cause && `: ${printable(cause)}`;
   return `  skip    ${key} (${WORDING[action]}${detail ?? ''})`;
 }
 

@@ -1,47 +1,26 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
-import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { Command } from 'commander';
+import { SyncerError } from '../../base/errors/errors.ts';
 import { fromByteString } from '../../base/model/bytes.ts';
 import { required } from '../../base/util/required.ts';
 import { formatCountOf } from '../../base/util/units.ts';
 import { sourceCluster } from '../../clusters/cluster.ts';
-import { parseDuration } from '../../config/values.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { namespaceKey } from '../../history/kubernetes.ts';
-import { ALWAYS, type Selection } from '../../history/selection.ts';
-import type { Action, Overrides } from '../../history/undo/decide.ts';
-import { RevertPlan } from '../../history/undo/plan.ts';
-import { findScope, type Scope } from '../../history/undo/scope.ts';
-import { findSpan } from '../../history/undo/span.ts';
-import { type KeyAction, Undo } from '../../history/undo/undo.ts';
-import { isOriginOf, type LiveCluster } from '../../pair/live-cluster.ts';
-import { planFromCluster } from '../../pair/recent-writes.ts';
-import { checkpointKeysOf, findMapping, requireUnmirrored } from '../../pair/undo-mapping.ts';
-import { parseClusterId } from '../options/command-options.ts';
+import { ALWAYS } from '../../history/selection.ts';
+import type { Action, KeyAction } from '../../history/undo/decide.ts';
+import { Undo } from '../../history/undo/undo.ts';
+import { isOriginOf } from '../../pair/live-cluster.ts';
+import { requireUnmirrored } from '../../pair/undo-mapping.ts';
 import { printLines } from '../terminal/command-io.ts';
 import { CommandLine } from './command-line.ts';
 import { addConnectionOptions } from './connection.ts';
-import { addInputFlags, endpointsOf, type InputFlags } from './flags.ts';
-import { describeLag, type HistoryInput, isRecordedFrom, withHistory } from './input.ts';
-import {
-  addSelectionFlags,
-  formatRevisions,
-  type SelectionFlags,
-  selectionOf,
-  withFixedTimes,
-} from './selection.ts';
-import {
-  describeOmissions,
-  planLines,
-  resultLines,
-  type UndoReport,
-  undoJson,
-} from './undo-report.ts';
-
-interface UndoFlags extends InputFlags, SelectionFlags, Overrides {
-  readonly allowCluster?: bigint;
-  readonly apply?: boolean;
-}
+import { describeLag, type HistoryInput, withHistory } from './input.ts';
+import { formatRevisions, hasSelection, selectionOf, withFixedTimes } from './selection.ts';
+import { type Coverage, describeShortfalls } from './undo-coverage.ts';
+import { addUndoFlags, type UndoFlags } from './undo-flags.ts';
+import { backupOf, type Planned, readPlan, type UndoInput } from './undo-input.ts';
+import { planLines, resultLines, type UndoReport, undoJson } from './undo-report.ts';
+import { refuseWithoutSelection } from './undo-unselected.ts';
 
 /** These lose a value that the cluster has now. */
 const DESTRUCTIVE: readonly Action[] = ['revert', 'delete'];
@@ -50,145 +29,99 @@ const EXAMPLES = `
 Examples:
   etcd-syncer undo --from-cluster --endpoints=10.0.0.1:2379 --revisions=4711
   etcd-syncer undo --config=config.yaml --since=20m --user=deploy --prefix=/app/ --apply
-  etcd-syncer undo --config=config.yaml --namespace=shop --apply`;
+  etcd-syncer undo --config=config.yaml --namespace=shop --apply
+  etcd-syncer undo --snapshot=backup.db --endpoints=10.0.0.1:2379 --prefix=/app/ --apply
+
+Exit code 0: planned, or everything selected is back; 2: no selection, or a wrong flag; 3: refused, or keys were
+skipped or not found. To end a rehearsal, use \`promote --undo\` instead.`;
 
 export function undoCommand(parent: Command): void {
-  const command = addSelectionFlags(parent.command('undo'))
-    .description('take back the selected writes in the live cluster; only plans without --apply')
-    .option('--apply', 'write the keys')
-    .addOption(new Option('--dry-run', 'only print the plan (the default)').conflicts('apply'))
-    .option('--overwrite-changed', 'also write the keys that have changed since, which loses that')
-    .option(
-      '--ended-leases <action>',
-      'also write the keys whose lease has ended: `regrant` it, grant it with a TTL such as 5m, or `detach` them',
-      parseEndedLeases,
-    )
-    .option(
-      '--allow-cluster <id>',
-      'accept this cluster ID, in hex, as the successor of the cluster that made the writes',
-      parseClusterId,
-    )
-    .option('--json', 'print a JSON object');
-  addConnectionOptions(addInputFlags(command), 'undo')
+  const command = parent
+    .command('undo')
+    .description('take back the selected writes in the live cluster; only plans without --apply');
+  addConnectionOptions(addUndoFlags(command), 'undo')
     .addHelpText('after', EXAMPLES)
     .action((flags: UndoFlags) => {
-      const selection = selectionOf(flags);
+      if (!hasSelection(flags)) return refuseWithoutSelection(flags);
+      const { revisions = ALWAYS } = selectionOf(flags);
+      // A namespace's deletion is searched for in the cluster's later revisions too.
+      const isBackupEnough = backupOf(flags) !== undefined && flags.namespace === undefined;
       const needs = {
         cluster: true,
         acceptsPart: true,
-        revision: (selection.revisions ?? ALWAYS).to,
+        revision: isBackupEnough ? 0 : revisions.to,
       };
       const line = withFixedTimes(CommandLine.of(command), flags);
       return withHistory(flags, input => runUndo(flags, line, input), needs);
     });
 }
 
-async function runUndo(flags: UndoFlags, line: CommandLine, input: HistoryInput): Promise<void> {
-  const { context, timelines, workspace } = input;
-  const { allowCluster, namespace, apply = false, json } = flags;
-  const cluster = required(input.cluster, 'a cluster');
-  const { config } = context;
-  const given = selectionOf(flags);
-  const scope = await findScope({
-    ...input,
-    given: withEitherName(flags, input, cluster),
-    namespace,
-  });
-  const span = await findSpan(timelines, scope.selection);
-  const { timeline } = required(span.at(-1), 'a timeline');
-  const nameOf = findMapping(config, cluster, timeline, allowCluster);
-  const selection = { ...scope.selection, isSelected: selectionOf(flags, nameOf).isSelected };
-
-  const checkpointKeys = checkpointKeysOf(config, cluster);
-  const options = { timelines, span, selection, nameOf, checkpointKeys, workspace };
+async function runUndo(flags: UndoFlags, line: CommandLine, history: HistoryInput): Promise<void> {
+  const { context, workspace } = history;
+  const { allowCluster, apply = false, json } = flags;
+  const cluster = required(history.cluster, 'a cluster');
   using client = await sourceCluster(cluster.context).connect({ clusterId: cluster.clusterId });
-  // Other endpoints may lead to a restored cluster with the same ID, and other writes.
-  const isRecorded =
-    !endpointsOf(flags) && span.every(part => isRecordedFrom(cluster, part.timeline));
-  const mayAsk = isRecorded && flags.endedLeases !== 'regrant';
-  const recent = mayAsk ? await planFromCluster(client, cluster, options) : undefined;
-  await using plan = recent ?? (await RevertPlan.read(options));
-  if (allowCluster === undefined) requireUnmirrored(config, cluster, plan);
-  const isOrigin = allowCluster === undefined && isOriginOf(cluster, timeline);
-  const minRevision = isOrigin ? ((selection.revisions ?? plan.revisions)?.to ?? 0) : 0;
+  const input = { ...history, flags, cluster, client };
+  const planned = await readPlan(input);
+  await using plan = planned.plan;
+  if (allowCluster === undefined) requireUnmirrored(context.config, cluster, plan);
+  const minRevision = minRevisionOf(input, planned);
   const { logger } = context;
   const undo = new Undo({ client, plan, overrides: flags, minRevision, workspace, logger });
   const actions = await undo.check();
-  const revision = cluster.revision ?? undo.revision;
-  const lag = describeLag({ cluster: { ...cluster, revision } }, timeline, plan.endRevision);
-  if (
-    namespace &&
-    lag &&
-    !(selection.isDeletion || given.revisions || given.times || input.isPartial)
-  )
-    await requireNamespace(client, namespace, lag);
+  const reached = { ...cluster, revision: cluster.revision ?? undo.revision };
+  const lag = planned.backup
+    ? undefined
+    : describeLag({ cluster: reached }, planned.last, plan.endRevision);
+  const coverage = { ...input, ...planned, lag };
+  await requireNamespace(coverage);
   const isHeld =
-    apply && scope.isInferred && actions.some(({ action }) => DESTRUCTIVE.includes(action));
+    apply && planned.scope.isInferred && actions.some(({ action }) => DESTRUCTIVE.includes(action));
   const report: UndoReport = {
-    cluster,
-    timeline: span[0]?.timeline ?? timeline,
-    selection,
-    plan,
-    blindSpot: plan.blindSpot ?? lag,
-    omissions: describeOmissions(input, given, scope, lag),
+    ...coverage,
     actions,
     endedLeases: undo.endedLeases.size,
-    overrides: flags,
+    withUnknownOwners: undo.withUnknownOwners,
     isApplied: apply && !isHeld,
-    applyCommand: applyCommandOf(line, given, scope, plan),
+    applyCommand: applyCommandOf(line, planned),
   };
   if (!json) await printLines(planLines(report));
   if (isHeld) {
-    const text = `nothing was written, because the plan reverts or deletes keys, and the selection ${reasonToHold(input, namespace)}. To carry it out, name its revisions:\n  ${report.applyCommand}`;
+    const text = `nothing was written, because the plan reverts or deletes keys, and the selection ${reasonToHold(input)}. To carry it out, name its revisions:\n  ${report.applyCommand}`;
     throw new SyncerError('CONFIG_INVALID', text);
   }
   const overtaken = apply ? await undo.apply(actions) : [];
   await printLines(json ? [undoJson(report)] : resultLines(report, overtaken));
-  if (apply) requireNoRefusal(actions);
+  if (apply) requireComplete(coverage, actions);
 }
 
-/** Filters also take a key's name in a mirror, which depends on the timeline that has the writes. */
-function withEitherName(
-  flags: UndoFlags,
-  { context, timelines }: HistoryInput,
-  cluster: LiveCluster,
-): Selection {
-  const mappings = timelines.flatMap(timeline => {
-    try {
-      return findMapping(context.config, cluster, timeline, flags.allowCluster);
-    } catch (error) {
-      // The refusal is repeated if the plan needs this timeline.
-      if (toSyncerError(error).code === 'HISTORY_OTHER_CLUSTER') return [];
-      throw error;
-    }
-  });
-  return selectionOf(flags, key =>
-    mappings.map(map => map(key)).find(name => name && name !== key),
-  );
+function minRevisionOf({ flags, cluster }: UndoInput, planned: Planned): number {
+  const { plan, scope, last, backup } = planned;
+  if (flags.allowCluster !== undefined || !isOriginOf(cluster, last)) return 0;
+  return backup ? plan.endRevision : ((scope.selection.revisions ?? plan.revisions)?.to ?? 0);
 }
 
 /** A namespace that is gone was deleted after the input's end, so the cluster should be read. */
-async function requireNamespace(client: EtcdClient, name: string, lag: string): Promise<void> {
-  const found = await unlessDenied(client.range({ key: fromByteString(namespaceKey(name)) }));
+async function requireNamespace(coverage: Coverage & UndoInput): Promise<void> {
+  const { flags, client, given, scope, lag, isPartial } = coverage;
+  const { namespace } = flags;
+  if (!namespace || !lag || scope.isDeletion || given.revisions || given.times || isPartial) return;
+  const found = await unlessDenied(client.range({ key: fromByteString(namespaceKey(namespace)) }));
   if (found?.kvs.length === 0)
-    throw new SyncerError('HISTORY_RANGE', `the namespace ${name} is gone, but ${lag}`);
+    throw new SyncerError('HISTORY_RANGE', `the namespace ${namespace} is gone, but ${lag}`);
 }
 
-function reasonToHold({ isPartial }: HistoryInput, namespace: string | undefined): string {
+function reasonToHold({ isPartial, flags: { namespace } }: UndoInput): string {
   if (isPartial) return 'reaches beyond the input';
   return namespace ? `has no deletion of the namespace ${namespace}` : 'has no start';
 }
 
 /** Closes an open end, which would also select the writes that are made after the plan. */
-function applyCommandOf(
-  line: CommandLine,
-  given: Selection,
-  scope: Scope,
-  plan: RevertPlan,
-): string {
+function applyCommandOf(line: CommandLine, { given, scope, plan, backup }: Planned): string {
   // A deletion has its own end, and its revisions cannot be selected if etcd has compacted them.
   const hasEnded =
-    scope.selection.isDeletion ||
+    backup !== undefined ||
+    scope.isDeletion ||
     (given.revisions ?? ALWAYS).to < ALWAYS.to ||
     (given.times ?? ALWAYS).to < Date.now();
   const revisions = scope.selection.revisions ?? plan.revisions;
@@ -199,17 +132,17 @@ function applyCommandOf(
   return String(exact.without('--dry-run').set('--apply'));
 }
 
-function requireNoRefusal(actions: readonly KeyAction[]): void {
+function requireComplete(coverage: Coverage, actions: readonly KeyAction[]): void {
   const refusals = actions.flatMap(({ refusal }) => refusal ?? []);
   const [first] = refusals;
-  if (first === undefined) return;
-  const text = `the cluster has refused ${formatCountOf(refusals.length, 'key')}, and the others are done. \`etcd-syncer history --raw=previous\` with --key and --revisions prints an old value for \`etcdctl put\``;
-  throw new SyncerError(first.code, text, {}, { cause: first });
-}
-
-function parseEndedLeases(text: string): Overrides['endedLeases'] {
-  if (text === 'regrant' || text === 'detach') return text;
-  const seconds = /[a-z]$/.test(text) ? parseDuration(text) : undefined;
-  if (seconds !== undefined && seconds > 0) return Math.ceil(seconds);
-  throw new InvalidArgumentError('must be regrant, detach, or a TTL with its unit, such as 5m.');
+  if (first !== undefined) {
+    const text = `the cluster has refused ${formatCountOf(refusals.length, 'key')}, and the rest of the plan is done. \`etcd-syncer history --raw=previous\` with --key and --revisions prints an old value for \`etcdctl put\``;
+    throw new SyncerError(first.code, text, {}, { cause: first });
+  }
+  const shortfalls = describeShortfalls(coverage, actions);
+  if (shortfalls.length > 0)
+    throw new SyncerError(
+      'HISTORY_NOT_RESTORED',
+      `the undo is incomplete: ${shortfalls.join('; ')}`,
+    );
 }

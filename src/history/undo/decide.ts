@@ -1,3 +1,4 @@
+import type { SyncerError } from '../../base/errors/errors.ts';
 import type { KeyRecord } from '../../base/model/changes.ts';
 import { digestOf, type PlannedKey, type RevertPlan } from './plan.ts';
 
@@ -5,6 +6,7 @@ import { digestOf, type PlannedKey, type RevertPlan } from './plan.ts';
  * - restore, revert, delete: the key is missing, has another value or should not exist, and is written.
  * - undone: the key already is as it was before the writes.
  * - changed, lease-ended: the key is left alone.
+ * - terminating, unreadable: Kubernetes would, or might, delete the object again, so it is not written.
  * - refused: the cluster has refused to read or write it.
  */
 export const ACTIONS = [
@@ -15,8 +17,22 @@ export const ACTIONS = [
   'changed',
   'lease-ended',
   'refused',
+  'terminating',
+  'unreadable',
 ] as const;
 export type Action = (typeof ACTIONS)[number];
+
+export interface KeyAction {
+  readonly planned: PlannedKey;
+  action: Action;
+  /** The key's revision when it was checked, which guards its write; 0 if it did not exist. */
+  modRevision: number;
+  /** True if it is written only because of `Overrides.overwriteChanged`. */
+  overwrites: boolean;
+  /** Why Kubernetes would, or might, delete it again. */
+  reason: string | undefined;
+  refusal: SyncerError | undefined;
+}
 
 export interface Overrides {
   readonly overwriteChanged?: boolean | undefined;
@@ -30,12 +46,17 @@ export function isWrite(action: Action): boolean {
   return action === 'restore' || action === 'revert' || action === 'delete';
 }
 
+/** True if the key is not as it was before the writes, and will not be. */
+export function isSkip(action: Action): boolean {
+  return !isWrite(action) && action !== 'undone';
+}
+
 /**
  * Decides by values and leases instead of revisions, which differ in a mirror, and after a later
  * write has been undone. It does not consider whether the old lease still exists.
  */
 export function decide(
-  { before, after, laterRevision }: PlannedKey,
+  { before, after, laterRevision, obstacle }: PlannedKey,
   live: LiveRecord | undefined,
   plan: Pick<RevertPlan, 'oldValue'>,
   { overwriteChanged = false, endedLeases }: Overrides,
@@ -44,13 +65,14 @@ export function decide(
     if (live === before) return 'undone';
   } else {
     const hasLease = live.lease === before.lease || (endedLeases === 'detach' && live.lease === 0n);
-    if (hasLease && plan.oldValue(before).equals(live.value)) return 'undone';
+    if (hasLease && plan.oldValue(before).equals(live.value)) return obstacle?.action ?? 'undone';
   }
   const isAsAfter =
     live && after
       ? live.lease === after.lease && digestOf(live.value) === after.digest
       : live === after && laterRevision === 0;
   if (!(isAsAfter || overwriteChanged)) return 'changed';
+  if (obstacle !== undefined) return obstacle.action;
   if (before === undefined) return 'delete';
   return live === undefined ? 'restore' : 'revert';
 }

@@ -5,21 +5,27 @@ import { join } from 'node:path';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { KeyRecord, StateReader } from '../../base/model/changes.ts';
+import { required } from '../../base/util/required.ts';
 import { WriteBehind } from '../../storage/snapshot/write-behind.ts';
 import { EntryFilter } from '../entry-filter.ts';
-import { isKubernetes, isTerminating } from '../kubernetes.ts';
+import { isKubernetes, metadataOf, type Owner } from '../kubernetes.ts';
 import type { Uncertainty } from '../replay/carried.ts';
 import { type KeyWrite, Replay, type Replayed, writesOf } from '../replay/replay.ts';
 import type { Timeline } from '../replay/timeline.ts';
-import type { Workspace } from '../replay/workspace.ts';
-import { ALWAYS, type Interval, includes, type Selection, selectsWrite } from '../selection.ts';
+import { ALWAYS, type Interval, type Selection, selectsWrite } from '../selection.ts';
 import { compactedWrites } from './compacted-writes.ts';
-import type { Span, SpanPart } from './span.ts';
+import { type DeletionSearch, findFirstSteps, isMarked } from './deletions.ts';
+import { infersDeletesIn, requireOneRun, type Span, type SpanPart } from './span.ts';
 
 /** A key's record before the writes. The value is in a file, since there can be gigabytes. */
-interface OldRecord extends Pick<KeyRecord, 'createRevision' | 'lease'> {
+interface OldRecord extends Pick<KeyRecord, 'createRevision' | 'modRevision' | 'lease'> {
   readonly offset: number;
   readonly length: number;
+  /** See deletions.ts. undefined if that cannot be told. */
+  readonly isMarked: boolean | undefined;
+  /** Of a readable Kubernetes object. */
+  readonly uid?: string | undefined;
+  readonly owners?: readonly Owner[] | undefined;
 }
 
 /** A key's record after the writes. */
@@ -38,6 +44,10 @@ export interface PlannedKey {
   readonly before: OldRecord | undefined;
   readonly after: BadRecord | undefined;
   readonly isKubernetes: boolean;
+  /** Set if the first of the selected writes, or a later one, has deleted or marked the key. */
+  readonly deletion?: 'first' | 'later' | undefined;
+  /** Why `before` cannot be written. */
+  readonly obstacle?: { readonly action: 'terminating' | 'unreadable'; readonly reason: string };
   /**
    * The last later write in the history; 0 if there is none. The cluster cannot tell that about a
    * deleted key which was created and deleted again.
@@ -55,15 +65,17 @@ export interface KnownWrite {
 /** The data before a write. */
 type Before = Pick<StateReader, 'getKey' | 'getLease'>;
 
-export interface PlanOptions {
-  readonly timelines: readonly Timeline[];
+export interface PlanOptions extends DeletionSearch {
   readonly span: Span;
   readonly selection: Selection;
   /** Returns a key's name in the cluster that is written to; undefined if it was not copied there. */
   readonly nameOf: (key: ByteString) => ByteString | undefined;
   /** The keys that a running mirror puts with each of its writes to the cluster. */
   readonly checkpointKeys?: readonly ByteString[];
-  readonly workspace: Workspace;
+}
+
+function only(previous: KeyRecord | undefined): Before {
+  return { getKey: () => previous, getLease: () => undefined };
 }
 
 export function digestOf(value: Uint8Array): number {
@@ -87,12 +99,20 @@ export class RevertPlan implements AsyncDisposable {
   blindSpot: string | undefined;
   /** In seconds, for the leases of the old records, as far as the input has them. */
   readonly leaseTtls = new Map<bigint, number>();
+  /** The Kubernetes objects that were deleted with --cascade=orphan. */
+  readonly orphaning = new Set<ByteString>();
+  /** The unreadable objects whose deletion is taken to begin with their first selected put. */
+  readonly assumedUnmarked = new Set<ByteString>();
+  /** The keys that come back from before a compacted range, in which they may have been updated. */
+  readonly stale = new Set<ByteString>();
   readonly #options: PlanOptions;
   readonly #keys = new Map<ByteString, PlannedKey>();
   readonly #values: FileHandle;
   readonly #valueWriter: WriteBehind;
   #valueBytes = 0;
   #isDamaged = false;
+  /** True if the first selected write ends a deletion that may have begun before it. */
+  #mayBeginMidway: boolean | undefined;
 
   private constructor(options: PlanOptions, values: FileHandle) {
     this.#options = options;
@@ -113,8 +133,8 @@ export class RevertPlan implements AsyncDisposable {
   ): Promise<RevertPlan> {
     return RevertPlan.#create(options, async plan => {
       for await (const { key, revision, selected } of writes) {
-        const before = { getKey: () => selected?.previous, getLease: () => undefined };
-        if (selected) await plan.#addWrite({ key, record: selected.record }, revision, before);
+        if (selected)
+          await plan.#addWrite({ key, record: selected.record }, revision, only(selected.previous));
         else plan.#noteLaterWrite(key, revision);
       }
       plan.endRevision = endRevision;
@@ -129,6 +149,7 @@ export class RevertPlan implements AsyncDisposable {
     const plan = new RevertPlan(options, await open(path, 'w+', 0o600));
     try {
       await fill(plan);
+      await plan.#removeMarks();
       await plan.#valueWriter.end();
       return plan;
     } catch (error) {
@@ -169,12 +190,14 @@ export class RevertPlan implements AsyncDisposable {
   }
 
   async #readPart({ timeline, base, indexes }: SpanPart): Promise<void> {
-    const { selection, workspace } = this.#options;
+    const { timelines, selection, workspace } = this.#options;
     const interest = { selection, keys: this.#keys.keys() };
     await using replay = await Replay.open(timeline, base, workspace, interest);
     const { state } = replay;
-    if (selection.isDeletion && includes(selection.revisions ?? ALWAYS, timeline.start.revision))
-      await this.#addCompacted(timeline);
+    const earlier = timelines[timelines.indexOf(timeline) - 1];
+    const compacted = { from: (earlier?.rowsUpTo ?? 0) + 1, to: timeline.start.revision };
+    if (earlier?.rowsUpTo !== undefined && infersDeletesIn(selection, compacted))
+      await this.#addCompacted(earlier, timeline);
     else if (state.revision > this.endRevision) this.#noteMissedWrites(state);
     const filter = new EntryFilter(selection, indexes);
     const { to } = selection.revisions ?? ALWAYS;
@@ -199,19 +222,48 @@ export class RevertPlan implements AsyncDisposable {
     this.endRevision = state.revision;
   }
 
-  /** Of the writes in the gap before `timeline`, deletes and deletion marks belong to a deletion. */
-  async #addCompacted(timeline: Timeline): Promise<void> {
-    const { timelines, selection, workspace } = this.#options;
-    const earlier = timelines[timelines.indexOf(timeline) - 1];
+  /** Of the writes between two snapshots, deletes and deletion marks are selected, and puts stay. */
+  async #addCompacted(earlier: Timeline, later: Timeline): Promise<void> {
+    const { selection, workspace } = this.#options;
     const { isSelected = () => true } = selection;
-    for await (const write of compactedWrites(earlier, timeline, isSelected, workspace.signal)) {
-      const { key, revision, previous, record } = write;
-      if (record && !isTerminating(record.value)) this.#noteLaterWrite(key, revision);
-      else
-        await this.#addWrite(write, revision, {
-          getKey: () => previous,
-          getLease: () => undefined,
-        });
+    for await (const write of compactedWrites(earlier, later, isSelected, workspace.signal)) {
+      const { key, revisions, previous } = write;
+      if (previous && selectsWrite({ onlyDeletes: true, withMarks: true }, write)) {
+        this.revisions ??= revisions;
+        await this.#addWrite(write, revisions.to, only(previous));
+      } else this.#noteLaterWrite(key, revisions.to);
+    }
+  }
+
+  /** Gives each deleted Kubernetes object its last value without the mark, or else an obstacle. */
+  async #removeMarks(): Promise<void> {
+    const { timelines, span } = this.#options;
+    const marked = new Map<ByteString, number>();
+    for (const [key, planned] of this.#keys) {
+      const { before, deletion } = planned;
+      if (before === undefined || deletion === undefined || before.isMarked === false) continue;
+      if (before.isMarked) {
+        marked.set(key, before.modRevision);
+        const reason = 'its deletion began before the revisions that were read';
+        this.#keys.set(key, { ...planned, obstacle: { action: 'terminating', reason } });
+      } else if (deletion === 'later' && !this.#mayBeginMidway)
+        this.assumedUnmarked.add(planned.key);
+      else {
+        const reason = `its put in revision ${before.modRevision} may have marked it for deletion`;
+        this.#keys.set(key, { ...planned, obstacle: { action: 'unreadable', reason } });
+      }
+    }
+    if (marked.size === 0) return;
+    const run = requireOneRun(
+      timelines,
+      span.map(({ timeline }) => timeline),
+    );
+    const search = { ...this.#options, timelines: run };
+    const likelyFrom = (span[0]?.base.revision ?? 0) + 1;
+    for await (const { key, previous, revisions } of findFirstSteps(search, marked, likelyFrom)) {
+      const { obstacle: _, ...planned } = required(this.#keys.get(key), 'a planned key');
+      this.#keys.set(key, { ...planned, before: await this.#keep(key, previous, only(previous)) });
+      if (revisions.from < revisions.to) this.stale.add(planned.key);
     }
   }
 
@@ -262,22 +314,33 @@ export class RevertPlan implements AsyncDisposable {
       digest: digestOf(record.value),
       length: record.value.length,
     };
+    const before = known ? known.before : old && (await this.#keep(key, old, state));
+    const metadata = record && metadataOf(key, record.value);
+    const isDeletion =
+      record === undefined || (metadata?.isTerminating && this.#options.selection.onlyDeletes);
+    this.#mayBeginMidway ??= record === undefined && before?.isMarked !== false;
+    for (const each of [metadata, old && metadataOf(key, old.value)])
+      if (each?.isTerminating && each.finalizers.includes('orphan')) this.orphaning.add(name);
     this.#keys.set(key, {
       key: name,
       isKubernetes: known?.isKubernetes ?? isKubernetes(key, (old ?? record)?.value),
-      before: known ? known.before : old && (await this.#keep(old, state)),
+      deletion: known?.deletion ?? (isDeletion ? (known ? 'later' : 'first') : undefined),
+      before,
       after,
       laterRevision: 0,
     });
   }
 
-  async #keep({ createRevision, lease, value }: KeyRecord, state: Before): Promise<OldRecord> {
+  async #keep(key: ByteString, record: KeyRecord, state: Before): Promise<OldRecord> {
+    const { createRevision, modRevision, lease, value } = record;
     const ttl = lease === 0n ? undefined : state.getLease(lease)?.ttl;
     if (ttl !== undefined) this.leaseTtls.set(lease, ttl);
     const offset = this.#valueBytes;
     this.#valueBytes += value.length;
     await this.#options.workspace.keepSpace();
     await this.#valueWriter.write(value);
-    return { createRevision, lease, offset, length: value.length };
+    const { uid, owners } = metadataOf(key, value) ?? {};
+    const object = { uid, owners, isMarked: isMarked(key, record, this.#options.deletionBegan) };
+    return { createRevision, modRevision, lease, offset, length: value.length, ...object };
   }
 }

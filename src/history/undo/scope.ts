@@ -10,7 +10,6 @@ import {
   type Selection,
   unionOf,
 } from '../selection.ts';
-import { findDeletion } from './namespace.ts';
 import { earliestTime, requireOneRun } from './span.ts';
 
 /* Turns a selection as `history` takes it into one that a plan can be read for. */
@@ -19,6 +18,8 @@ export interface ScopeRequest {
   readonly timelines: readonly Timeline[];
   readonly given: Selection;
   readonly namespace: string | undefined;
+  /** The revisions of that namespace's deletion, if it ends in the selection. */
+  readonly deletion: Interval | undefined;
   /** True once no input has turned out to cover all of the selection. */
   readonly isPartial: boolean;
   readonly workspace: Workspace;
@@ -28,35 +29,49 @@ export interface Scope {
   readonly selection: Selection;
   /** True if the operator may not expect these revisions, because the input has set their bounds. */
   readonly isInferred: boolean;
-  /** The selected writes before and after a namespace's deletion, which are left out. */
+  /** True if the revisions are those of a namespace's deletion. */
+  readonly isDeletion?: boolean;
+  /** The selected writes that are left out: around that deletion, or without a known time. */
   readonly omitted?: Intervals | undefined;
 }
 
 /** Throws HISTORY_RANGE if the bounds depend on the selected writes, and there are none. */
 export async function findScope(request: ScopeRequest): Promise<Scope> {
-  const { timelines, given, namespace, isPartial, workspace } = request;
+  const { timelines, given, namespace, deletion, isPartial } = request;
   const { revisions, times, users, onlyDeletes } = given;
   const isLimited = Boolean(revisions?.from || times?.from || users || onlyDeletes);
-  const deletion = namespace && (await findDeletion(timelines, namespace, given, workspace));
   if (deletion) {
     const omitted = isLimited ? (await listRevisions(request, deletion)).revisions : undefined;
-    // A deletion begins with puts that mark the objects. With the marks, they would be deleted again.
-    const whole = { revisions: deletion, times: undefined, onlyDeletes: false, isDeletion: true };
-    return { selection: { ...given, ...whole }, isInferred: false, omitted };
+    // Controllers also update the objects while their namespace terminates.
+    const whole = {
+      revisions: deletion,
+      times: undefined,
+      onlyDeletes: false,
+      infersDeletes: true,
+    };
+    return { selection: { ...given, ...whole }, isInferred: false, isDeletion: true, omitted };
   }
   const hasOpenEnd = revisions?.from === ALWAYS.from || revisions?.to === ALWAYS.to;
   // The operator may expect to undo a deletion, and would instead lose the namespace's recent writes.
   const lacksDeletion = namespace !== undefined && (revisions === undefined || hasOpenEnd);
   if (isLimited && !(isPartial || hasOpenEnd)) {
     const from = await earliestTime(timelines, times);
-    const selection = from ? { ...given, times: { ...ALWAYS, ...times, from } } : given;
-    return { selection, isInferred: lacksDeletion };
+    if (from === undefined) return { selection: given, isInferred: lacksDeletion };
+    const early = { ...given, times: { ...ALWAYS, ...times, to: from - 1 } };
+    const omitted = (await listRevisions({ ...request, given: early })).revisions;
+    const selection = { ...given, times: { ...ALWAYS, ...times, from } };
+    return { selection, isInferred: lacksDeletion, omitted };
   }
   const listed = await listRevisions(request);
   if (listed.revisions === undefined)
     throw new SyncerError('HISTORY_RANGE', 'no selected write is in the revisions that were read');
   requireOneRun(timelines, listed.timelines);
-  const selection = { ...given, revisions: listed.revisions, times: undefined };
+  const selection = {
+    ...given,
+    revisions: listed.revisions,
+    times: undefined,
+    infersDeletes: false,
+  };
   return { selection, isInferred: isPartial || !isLimited || lacksDeletion };
 }
 

@@ -1,7 +1,7 @@
 import { SyncerError } from '../../base/errors/errors.ts';
 import { type Located, locate, requireUnique } from '../replay/target.ts';
 import type { Timeline } from '../replay/timeline.ts';
-import { ALWAYS, type Interval, type Intervals, type Selection } from '../selection.ts';
+import { ALWAYS, type Interval, type Intervals, overlaps, type Selection } from '../selection.ts';
 import type { Base } from '../store/layout.ts';
 
 /** What to read of one timeline. */
@@ -21,8 +21,9 @@ export type Span = readonly SpanPart[];
  */
 export async function findSpan(
   timelines: readonly Timeline[],
-  { revisions, times = ALWAYS, isDeletion }: Selection,
+  selection: Selection,
 ): Promise<Span> {
+  const { revisions, times = ALWAYS } = selection;
   const [since, until] = await Promise.all(
     [times.from - 1, times.to].map(at =>
       at > 0 && Number.isFinite(at) ? locate(timelines, { kind: 'time', at }) : undefined,
@@ -35,7 +36,7 @@ export async function findSpan(
     [first, since?.timeline, last].filter(each => each !== undefined),
   );
   const read = run.filter(({ id }) => id >= (first?.id ?? 0));
-  if (revisions !== undefined && !isDeletion) requireUncompacted(read, revisions);
+  if (revisions !== undefined) requireUncompacted(read, selection);
   return read.map((timeline, i) => {
     const from = since === undefined ? 0 : indexIn(timeline, since) + 1;
     const to = until === undefined ? ALWAYS.to : indexIn(timeline, until);
@@ -76,10 +77,20 @@ export function compactedBetween(timelines: readonly Timeline[]): Interval[] {
   });
 }
 
-function requireUncompacted(timelines: readonly Timeline[], revisions: Intervals): void {
-  const { parts = [revisions] } = revisions;
-  const lost = compactedBetween(timelines).find(({ from, to }) =>
-    parts.some(part => part.from <= to && from <= part.to),
+/** True if the selection has all of a compacted range, and its deletes are inferred. */
+export function infersDeletesIn(
+  { infersDeletes, revisions = ALWAYS }: Selection,
+  range: Interval,
+): boolean {
+  const { parts = [revisions] }: Intervals = revisions;
+  return (
+    infersDeletes === true && parts.some(({ from, to }) => from <= range.from && range.to <= to)
+  );
+}
+
+function requireUncompacted(timelines: readonly Timeline[], selection: Selection): void {
+  const lost = compactedBetween(timelines).find(
+    range => overlaps(selection.revisions ?? ALWAYS, range) && !infersDeletesIn(selection, range),
   );
   if (lost === undefined) return;
   const text = `etcd has compacted revisions ${lost.from} to ${lost.to}. Those before and after them can be undone.`;

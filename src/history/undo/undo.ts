@@ -1,6 +1,6 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { type ByteString, EMPTY_BYTES } from '../../base/model/bytes.ts';
+import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
 import { startTask } from '../../base/tasks.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import { retry } from '../../base/util/retry.ts';
@@ -10,14 +10,17 @@ import {
   isEtcdError,
   isRequestTooLarge,
   isResponseTooLarge,
+  unlessDenied,
 } from '../../etcd/client/grpc-errors.ts';
 import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';
 import { leaseTimes } from '../../etcd/client/leases.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
 import { quote } from '../../etcd/wire/describe.ts';
 import { writeDeleteOp, writeModCompare, writePutOp } from '../../etcd/wire/txn-encode.ts';
+import { isNamespace } from '../kubernetes.ts';
 import type { Workspace } from '../replay/workspace.ts';
-import { type Action, decide, isWrite, type LiveRecord, type Overrides } from './decide.ts';
+import { decide, isWrite, type KeyAction, type LiveRecord, type Overrides } from './decide.ts';
+import { type ReadValue, skipDependents } from './parents.ts';
 import type { PlannedKey, RevertPlan } from './plan.ts';
 
 /** etcd's default --max-txn-ops. */
@@ -29,16 +32,6 @@ const LEASES_IN_FLIGHT = 32;
 /** Long enough for an election. */
 const RETRY_MS = 15_000;
 const LEASE_ENDED = 'requested lease not found';
-
-export interface KeyAction {
-  readonly planned: PlannedKey;
-  action: Action;
-  /** The key's revision when it was checked, which guards its write; 0 if it did not exist. */
-  modRevision: number;
-  /** True if it is written only because of `Overrides.overwriteChanged`. */
-  overwrites: boolean;
-  refusal: SyncerError | undefined;
-}
 
 type Batch = readonly KeyAction[];
 
@@ -57,6 +50,8 @@ interface UndoOptions {
 export class Undo {
   /** The leases of keys to write that no longer exist, and have not been granted again. */
   readonly endedLeases = new Set<bigint>();
+  /** The Kubernetes objects to restore whose owners may be gone. */
+  withUnknownOwners: readonly KeyAction[] = [];
   /** The cluster's revision at the last read. */
   revision = 0;
   readonly #options: UndoOptions;
@@ -74,6 +69,7 @@ export class Undo {
         action: 'changed',
         modRevision: 0,
         overwrites: false,
+        reason: undefined,
         refusal: undefined,
       }),
     );
@@ -83,6 +79,8 @@ export class Undo {
         const guarded = decide(each.planned, live, plan, { ...overrides, overwriteChanged: false });
         each.overwrites = guarded === 'changed' && overrides.overwriteChanged === true;
         each.action = each.overwrites ? decide(each.planned, live, plan, overrides) : guarded;
+        if (each.action === each.planned.obstacle?.action)
+          each.reason = each.planned.obstacle.reason;
         each.modRevision = live?.modRevision ?? 0;
       }
     };
@@ -90,13 +88,14 @@ export class Undo {
       await isolatingRefusals(batch, checkBatch);
       task.advance(batch.length);
     });
+    this.withUnknownOwners = await skipDependents(actions, key => this.#readValue(key));
     await this.#checkLeases(actions.filter(({ action }) => isWrite(action)));
     return actions;
   }
 
   /** Makes the writes, and updates and returns the actions that have changed since `check`. */
   async apply(actions: readonly KeyAction[]): Promise<KeyAction[]> {
-    const writes = actions.filter(({ action }) => isWrite(action));
+    const writes = inWriteOrder(actions.filter(({ action }) => isWrite(action)));
     using task = startTask('undoing the writes', 'keys', writes.length);
     try {
       // Kubernetes' watch cache assumes one object per revision.
@@ -203,6 +202,14 @@ export class Undo {
     });
   }
 
+  async #readValue(key: ByteString): ReturnType<ReadValue> {
+    const { client } = this.#options;
+    const found = await this.#retry(() => unlessDenied(client.range({ key: fromByteString(key) })));
+    if (found === undefined) return 'denied';
+    const [kv] = found.kvs;
+    return kv === undefined ? 'missing' : (kv.value ?? EMPTY_BYTES);
+  }
+
   #retry<T>(attempt: () => Promise<T>): Promise<T> {
     const { logger, workspace } = this.#options;
     const deadlineMs = performance.now() + RETRY_MS;
@@ -219,6 +226,19 @@ export class Undo {
 
 function leaseOf({ planned }: KeyAction): bigint {
   return planned.before?.lease ?? 0n;
+}
+
+/**
+ * A Kubernetes namespace comes back last, because until then no controller can create a rival of
+ * an object that is yet to be restored. An owner must precede its dependents, though.
+ */
+function inWriteOrder(writes: Batch): Batch {
+  const owners = new Set(
+    writes.flatMap(({ planned }) => planned.before?.owners ?? []).map(({ uid }) => uid),
+  );
+  const isLast = ({ action, planned: { key, before } }: KeyAction): boolean =>
+    action === 'restore' && isNamespace(key) && !owners.has(before?.uid ?? '');
+  return [...writes.filter(each => !isLast(each)), ...writes.filter(isLast)];
 }
 
 /** Groups keys into transactions, in order. */

@@ -42,6 +42,14 @@ export const HISTORY_ERRORS = {
     effect: 'stops',
     appliesTo: APPLIES.always,
   },
+  HISTORY_NOT_RESTORED: {
+    what: '`undo --apply` has not brought back everything that was selected.',
+    why: 'It has skipped keys, or has not found the selected writes, usually because etcd has compacted them. It has written all other keys of its plan.',
+    action:
+      'The plan gives the reason for each key, and names the flag that writes it anyway. Exclude the keys that should stay as they are. For compacted writes, pass a backup as --snapshot. Repeating the command is safe. See docs/4-recover/undo.md.',
+    effect: 'stops',
+    appliesTo: APPLIES.always,
+  },
   HISTORY_SHORTENED: {
     what: 'History was deleted before --history-retention had passed, or `preflight` expects that.',
     why: "Its writes exceed --log-max-size, or the disk has less free space than 768 MiB plus twice the primary's database. Replication is not affected.",

@@ -1,0 +1,111 @@
+import { utf8ToByteString } from '../../base/model/bytes.ts';
+import { formatCountOf } from '../../base/util/units.ts';
+import { ALWAYS, overlaps, type Selection } from '../../history/selection.ts';
+import { isSkip, isWrite, type KeyAction } from '../../history/undo/decide.ts';
+import { compactedBetween, infersDeletesIn, requireOneRun } from '../../history/undo/span.ts';
+import { quoteReadable } from '../terminal/readable.ts';
+import { runnable } from '../terminal/runnable.ts';
+import { describeUnsearched } from './report.ts';
+import { choosesWrites, formatRevisions } from './selection.ts';
+import type { Planned, UndoInput } from './undo-input.ts';
+
+/* Compares what an undo does with what the operator has selected. */
+
+export interface Coverage extends Planned, Pick<UndoInput, 'flags' | 'timelines' | 'isPartial'> {
+  /** Says that the cluster has later writes than the input. */
+  readonly lag: string | undefined;
+}
+
+/** Returns a warning for each part of the selection that the plan leaves out, or has to infer. */
+export function describeOmissions(coverage: Coverage): string[] {
+  const { timelines, scope, backup, isPartial } = coverage;
+  if (backup !== undefined) {
+    const keys = formatCountOf(backup.deletedBefore, 'selected key');
+    const text = `the backup shows ${keys} as deleted before it was taken. To restore such keys too, add --deletes`;
+    return backup.deletedBefore > 0 ? [text] : [];
+  }
+  const { selection, omitted, isDeletion } = scope;
+  const inferred = compactedBetween(timelines)
+    .filter(range => infersDeletesIn(selection, range))
+    .map(
+      ({ from, to }) =>
+        `etcd has compacted revisions ${from} to ${to}. The keys that were deleted in them come back as they were in revision ${from - 1}, if they existed then`,
+    );
+  const reason = isDeletion
+    ? "this plan has only the namespace's deletion"
+    : 'this plan leaves out the writes whose time is unknown';
+  return [
+    isPartial &&
+      !isDeletion &&
+      'the input does not cover all of the selection, so this plan has the writes that `history` lists',
+    ...unsearchedOf(coverage),
+    ...inferred,
+    omitted &&
+      `${reason}. For the other selected writes, repeat the command, but with --revisions=${formatRevisions(omitted)}`,
+  ].filter(each => typeof each === 'string');
+}
+
+/**
+ * Says why the undo is incomplete; nothing if it is complete. No input has all of a selection
+ * without a start, so that one is incomplete only if it has missed what the operator was after.
+ */
+export function describeShortfalls(coverage: Coverage, actions: readonly KeyAction[]): string[] {
+  const { flags, plan, backup, nameOf } = coverage;
+  const skipped = actions.filter(({ action }) => isSkip(action)).length;
+  const mayHaveMissed = backup !== undefined || unsearchedOf(coverage).length > 0;
+  const planned = new Set(actions.map(each => each.planned.key));
+  const absent = (flags.key ?? [])
+    .map(utf8ToByteString)
+    .filter(key => !planned.has(key) && !planned.has(nameOf(key) ?? key));
+  // A key that is absent "as before" may have been created in the input, and deleted after it.
+  const hasFound = actions.some(({ action, planned }) => action !== 'undone' || planned.before);
+  const hasWritten = actions.some(({ action }) => isWrite(action));
+  const shortfalls = [
+    skipped > 0 && `${formatCountOf(skipped, 'key')} ${skipped === 1 ? 'was' : 'were'} skipped`,
+    plan.outOfScope > 0 && 'some selected keys were never replicated to this cluster',
+    lacksBounds(coverage) && 'some selected writes could not be searched',
+    mayHaveMissed &&
+      absent.length > 0 &&
+      `the input has no old value of ${absent.map(quoteReadable).join(', ')}`,
+  ].filter(each => typeof each === 'string');
+  if (shortfalls.length > 0) return shortfalls;
+  if (backup?.deletedBefore && !hasWritten)
+    return ['no key of the backup was missing. For those that it shows as deleted, add --deletes'];
+  if (hasFound) return [];
+  if (!choosesWrites(flags))
+    return [
+      'the selected keys did not exist where the input begins. To restore them, add --deletes',
+    ];
+  return mayHaveMissed ? ['no key to restore is in the revisions that could be searched'] : [];
+}
+
+function unsearchedOf({ timelines, given, scope, backup, lag, isPartial }: Coverage): string[] {
+  if (backup !== undefined || scope.isDeletion) return [];
+  const { infersDeletes = false, times } = scope.selection;
+  const later = `${lag}, so later writes were not searched: list them with \`etcd-syncer history --from-cluster\`, and undo them with --revisions`;
+  return [
+    ...describeUnsearched(timelines, { ...given, infersDeletes }, times?.from),
+    ...(lag && (hasOpenEnd(given) || isPartial) ? [runnable(later)] : []),
+  ];
+}
+
+/** True if the operator has named revisions or times that the plan has not read. */
+function lacksBounds({ timelines, given, scope, first, last, lag, isPartial }: Coverage): boolean {
+  const { revisions = ALWAYS, times = ALWAYS } = given;
+  if (scope.isDeletion) return false;
+  if (scope.omitted !== undefined || (isPartial && lag !== undefined)) return true;
+  if (revisions.from === ALWAYS.from && times.from === ALWAYS.from) return false;
+  const [{ start } = first] = requireOneRun(timelines, [first]);
+  const beginsEarly = revisions.from <= start.revision && times.from <= start.timeMs;
+  return (
+    (beginsEarly && start.revision > 1) ||
+    (hasOpenEnd(given) && last.endsInGap) ||
+    compactedBetween(timelines).some(
+      range => overlaps(revisions, range) && !infersDeletesIn(scope.selection, range),
+    )
+  );
+}
+
+function hasOpenEnd({ revisions = ALWAYS, times = ALWAYS }: Selection): boolean {
+  return revisions.to === ALWAYS.to && times.to === ALWAYS.to;
+}
