@@ -19,6 +19,8 @@ import { clusterIdOf, describeArrival, timeFields } from './report.ts';
 /** Revisions to skip beyond the history's highest, for writes that it has missed. */
 const REVISION_MARGIN = 1_000_000_000;
 const TARGET_KINDS = ['revision', 'time', 'index'] as const;
+/** The default. Unlike --revision=latest, it settles for the last revision before a gap. */
+const LATEST: Target = { kind: 'revision', at: Number.POSITIVE_INFINITY };
 
 interface RestoreFlags extends InputFlags, Partial<Record<Target['kind'], number>> {
   readonly out: string;
@@ -34,7 +36,9 @@ Examples:
 export function restoreCommand(parent: Command): void {
   const command = parent
     .command('restore')
-    .description('write a snapshot of the primary as it was at a past revision or time')
+    .description(
+      'write a snapshot of the primary as it was at a past revision or time, by default the latest',
+    )
     .option('--revision <n>', 'the last revision to include, or `latest`', text =>
       text === 'latest' ? Number.POSITIVE_INFINITY : parseCount(text),
     )
@@ -63,7 +67,7 @@ export function restoreCommand(parent: Command): void {
 async function runRestore(flags: RestoreFlags): Promise<void> {
   const target = targetOf(flags);
   await requireCreatable(flags.out);
-  const needs = { workDir: dirname(flags.out) };
+  const needs = { workDir: dirname(flags.out), acceptsPart: target === LATEST };
   await withHistory(flags, input => restoreAndPrint(flags, target, input), needs);
 }
 
@@ -73,11 +77,13 @@ async function restoreAndPrint(
   input: HistoryInput,
 ): Promise<void> {
   const { out, initialCluster } = flags;
-  const { timelines, highestRevision, workspace } = input;
+  const { timelines, highestRevision, workspace, isPartial } = input;
   const isLatest = !Number.isFinite(target.at);
-  if (isLatest && flags.timeline === undefined) requireOpenEnd(timelines);
+  if (isLatest && flags.timeline === undefined && !isPartial) requireOpenEnd(timelines);
   const restored = await restore(timelines, { target, out, workspace });
-  if (isLatest) warnOfLaterWrites(input, restored);
+  if (isPartial)
+    process.stderr.write(`warning: the writes after revision ${restored.revision} are missing\n`);
+  else if (isLatest) warnOfLaterWrites(input, restored);
 
   // Clients have seen later revisions. These flags skip them, and make every watcher list again.
   const bump = REVISION_MARGIN + Math.max(0, highestRevision - restored.revision);
@@ -112,8 +118,8 @@ function targetOf(flags: RestoreFlags): Target {
     const at = flags[kind];
     return at === undefined ? [] : [{ kind, at }];
   });
-  if (target !== undefined && another === undefined) return target;
-  throw new SyncerError('CONFIG_INVALID', 'pass exactly one of --revision, --time and --index');
+  if (another === undefined) return target ?? LATEST;
+  throw new SyncerError('CONFIG_INVALID', 'pass only one of --revision, --time and --index');
 }
 
 function describe(out: string, restored: Restored, commands: readonly string[]): string {
