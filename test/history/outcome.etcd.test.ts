@@ -7,6 +7,7 @@ import { binariesFor } from '../kit/binaries.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
 import { longTest } from '../kit/long.ts';
 import { fail, run, succeed, write } from './commands.ts';
+import { put, Recording } from './recording.ts';
 
 const programs = await binariesFor('3.6');
 
@@ -149,4 +150,17 @@ test('restore defaults to the latest revision', async () => {
     revision,
     keys: 1,
   });
+});
+
+longTest('by default, restore settles for the last revision before a gap', async () => {
+  await using recording = await new Recording().open();
+  await recording.append([put('a')]);
+  await recording.log.reset({ index: 50, term: 1 });
+  await recording.append([put('b')]);
+  await recording.close();
+  const { path } = recording.dataDir;
+  const restore = ['restore', `--data-dir=${path}`, `--out=${join(path, 'restored.db')}`];
+  expect(await fail(...restore, '--revision=latest')).toContain('no base yet');
+  const { code, stderr } = await run(...restore);
+  expect([code, stderr]).toEqual([0, expect.stringContaining('after revision 2 are missing')]);
 });

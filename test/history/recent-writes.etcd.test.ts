@@ -55,4 +55,13 @@ test("the plan from the cluster's recent writes equals the plan from the history
   expect(await fail(...undo)).toContain('HISTORY_DAMAGED');
   writeFileSync(segment, header, { flag: 'r+' });
   expect(await succeed(...undo)).toContain('4 left alone (already as before)');
+
+  // The history supplies the value from before a mark that is not selected.
+  const pod = '/registry/pods/shop/web';
+  for (const metadata of [{}, { deletionTimestamp: '2026-03-01T14:05:00Z' }])
+    await write(source, 'put', pod, JSON.stringify({ metadata }));
+  const deleted = await write(source, 'del', pod);
+  await untilRecorded(syncer);
+  await succeed('undo', `--config=${config}`, `--revisions=${deleted}`, '--apply');
+  expect(await source.etcdctl(['get', pod])).toContain('{"metadata":{}}');
 });

@@ -96,7 +96,10 @@ test.each(['history', 'cluster'])(
         .split('\n')
         .map(line => JSON.parse(line))
         .filter(each => each.key);
-      if (selection.every(flag => flag.startsWith('--exclude'))) return expect(undo.code).toBe(2);
+      if (selection.every(flag => flag.startsWith('--exclude'))) {
+        expect(undo.code).toBe(2);
+        return;
+      }
       if (writes.length > 0) expect(undo.code, undo.stderr).toBe(0);
       // A key's creation and its deletion cancel out.
       const changed = KEYS.filter(
