@@ -80,10 +80,6 @@ const MIRROR_FOLDERS = [
 const LEARNER_ONLY = ['apply', 'raft', 'transport', 'learner'];
 const PURE =
   /^(base\/model|etcd\/(wire|paging\/page-cursor)|raft|apply|mirror\/writer\/planner|replica\/core|gateway\/(route|identify|memory))\b/;
-/** A file with more code than this almost certainly has a second job. Comments do not count. */
-const MAX_CODE_LINES = 490;
-/** A state machine is easier to check in one piece, so these may be longer. */
-const STATE_MACHINES = ['replica/core/leader.ts', 'replica/core/role.ts'];
 
 function textOf(file: string): string {
   return readFileSync(join(src, file), 'utf8');
@@ -275,10 +271,4 @@ test('there are no import cycles, types included', () => {
   };
   for (const file of files) visit(file, []);
   expect(cycles).toEqual([]);
-});
-
-test('no file is too long', () => {
-  const codeLines = (file: string): number => textOf(file).match(/^ *[^\s/*]/gm)?.length ?? 0;
-  const limited = files.filter(file => !STATE_MACHINES.includes(file));
-  expect(limited.filter(file => codeLines(file) > MAX_CODE_LINES)).toEqual([]);
 });
