@@ -6,6 +6,7 @@ import {
   fromByteString,
   toByteString,
 } from '../../base/model/bytes.ts';
+import type { Alarm } from '../../base/model/changes.ts';
 import { Reader, Writer } from '../wire/cursor.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { notEtcd } from './cluster-identity.ts';
@@ -158,7 +159,12 @@ export class EtcdClient extends EtcdConnection {
 
   /** Reads single keys in one transaction. */
   readKeys(keys: readonly ByteString[]): Promise<pb.TxnRangesResponse> {
-    const success = keys.map(key => ({ request_range: { key: fromByteString(key) } }));
+    return this.readRanges(keys.map(key => ({ key: fromByteString(key) })));
+  }
+
+  /** Reads ranges in one transaction. */
+  readRanges(requests: readonly RangeRequest[]): Promise<pb.TxnRangesResponse> {
+    const success = requests.map(request => ({ request_range: withLongs(request) }));
     return this.call('KV/Txn', encode(pb.TxnRequest, { success }), pb.TxnRangesResponse, READ_ONLY);
   }
 
@@ -354,8 +360,22 @@ export class EtcdClient extends EtcdConnection {
   }
 
   /** Lists the alarms, which etcd does through its raft log, for any user and even when it is full. */
+  async alarms(): Promise<readonly Alarm[]> {
+    // AlarmResponse: 2 alarms.
+    const reader = new Reader(
+      await this.call('Maintenance/Alarm', EMPTY_BYTES, AS_BYTES, READ_ONLY),
+    );
+    const alarms: Alarm[] = [];
+    while (!reader.done) {
+      const tag = reader.tag();
+      if (tag === 0x12) alarms.push(decodeAlarm(reader.nested()));
+      else reader.skip(tag);
+    }
+    return alarms;
+  }
+
   async addRaftEntry(): Promise<void> {
-    await this.call('Maintenance/Alarm', EMPTY_BYTES, AS_BYTES, READ_ONLY);
+    await this.alarms();
   }
 
   status(): Promise<pb.StatusResponse> {
@@ -443,8 +463,28 @@ export class EtcdClient extends EtcdConnection {
   }
 }
 
-function encodeRange({ limit = 0, revision = 0, ...fields }: RangeRequest): Uint8Array {
-  return encode(pb.RangeRequest, { ...fields, limit: toLong(limit), revision: toLong(revision) });
+function encodeRange(request: RangeRequest): Uint8Array {
+  return encode(pb.RangeRequest, withLongs(request));
+}
+
+function withLongs({
+  limit = 0,
+  revision = 0,
+  ...fields
+}: RangeRequest): pb.RangeRequest.$Properties {
+  return { ...fields, limit: toLong(limit), revision: toLong(revision) };
+}
+
+function decodeAlarm(reader: Reader): Alarm {
+  // AlarmMember: 1 memberID, 2 alarm.
+  const alarm = { memberId: 0n, type: 0 };
+  while (!reader.done) {
+    const tag = reader.tag();
+    if (tag === 0x08) alarm.memberId = reader.uint64();
+    else if (tag === 0x10) alarm.type = reader.int32();
+    else reader.skip(tag);
+  }
+  return alarm;
 }
 
 function createWatch({ start_revision = 0, ...fields }: WatchRange): pb.WatchRequest.$Properties {
