@@ -49,6 +49,16 @@ export class MemberInspector implements Disposable {
     return this.member.name || formatId(this.member.id);
   }
 
+  /** Logged in as root; undefined while the client port is unusable. */
+  get client(): EtcdClient | undefined {
+    return this.#connection?.client;
+  }
+
+  /** From /metrics, since the member would pass an AuthStatus request on to its leader. */
+  async readAuthRevision(): Promise<number | undefined> {
+    return (await this.#connection?.port.metrics())?.value('etcd_debugging_auth_revision');
+  }
+
   /** Makes the next inspection read everything, for example because the member has restarted. */
   expire(): void {
     this.#refreshDueMs = 0;

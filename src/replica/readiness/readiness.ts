@@ -23,9 +23,11 @@ import { ClientPorts, type ClientPortsOptions, tryEachPort } from '../peer/clien
 import { PeerPorts } from '../peer/peer-ports.ts';
 import type { HashChecker } from './hash-checker.ts';
 import { MemberInspector } from './member-inspector.ts';
+import { SampleCheck } from './sample-check.ts';
 
 const TICK_MS = 100;
 const CHECK_MS = 2_000;
+const SAMPLE_MS = 5_000;
 /** After a change, checks repeat quickly for this long: a member that starts does not serve at once. */
 const SETTLE_MS = 3_000;
 /** A problem is logged once it has lasted this long, so that a member's restart is not. */
@@ -81,6 +83,7 @@ export interface StandbyFigures {
  * writes can hide a difference from the cheap check, so one is stored until the hashes match again.
  */
 export class Readiness {
+  readonly samples = new SampleCheck();
   readonly #context: RunContext;
   readonly #parts: ReadinessParts;
   readonly #peers: PeerPorts;
@@ -149,7 +152,11 @@ export class Readiness {
   /** Checks until the session ends. Never rejects. */
   async run(): Promise<void> {
     this.#difference = await this.#context.config.dataDir.standbyDiffers.read().catch(errorText);
-    await repeat(() => this.#tick(performance.now()), TICK_MS, this.#parts.signal);
+    const { signal } = this.#parts;
+    await Promise.all([
+      repeat(() => this.#tick(performance.now()), TICK_MS, signal),
+      repeat(() => this.#compareSample(), SAMPLE_MS, signal),
+    ]);
     for (const opened of [...this.#inspectors, this.#ports]) opened[Symbol.dispose]();
   }
 
@@ -191,12 +198,17 @@ export class Readiness {
     );
   }
 
+  get #following(): readonly MemberInspector[] {
+    const { leader } = this.#parts.node;
+    return this.#inspectors.filter(
+      ({ member }) => this.#hasLeader && leader.isFollowing(member.id),
+    );
+  }
+
   async #tick(nowMs: number): Promise<void> {
     const { leader } = this.#parts.node;
     if (leader.hasEndedReplication) return;
-    const checkable = this.#inspectors.filter(
-      ({ member }) => this.#hasLeader && leader.isFollowing(member.id),
-    );
+    const checkable = this.#following;
     const names = checkable.map(({ name }) => name).join();
     const hasChanged = names !== this.#checkable.names;
     if (hasChanged) {
@@ -216,6 +228,22 @@ export class Readiness {
     if (this.hasDifference && doAllApply && this.#triedMs < this.#checkable.sinceMs)
       await this.#compareHashes(checkable);
     this.#reportLasting(performance.now());
+  }
+
+  /** Never rejects. The inspection reports a cluster that does not answer. */
+  async #compareSample(): Promise<void> {
+    const { source, signal } = this.#parts;
+    const members = this.#following;
+    if (members.length === 0 || this.#sourceFailure !== undefined) return;
+    const checkable = this.#checkable;
+    try {
+      const comparing = this.samples.compare(source.client, members, this.#figures.leases);
+      const difference = await orAborted(comparing, signal);
+      const isValid = this.#hasLeader && checkable === this.#checkable;
+      if (difference && isValid && !this.hasDifference) await this.#setDifference(difference);
+    } catch (error) {
+      this.#context.logger.debug({ reason: errorText(error) }, 'could not compare a sample');
+    }
   }
 
   /** Returns a report for each member, and updates the problems and figures. Never rejects. */
@@ -350,8 +378,9 @@ export class Readiness {
   }
 
   #withDifference(problems: readonly Problem[]): readonly Problem[] {
-    if (this.#difference === undefined) return problems;
-    const text = `the standby's data differs from the primary's (${this.#difference})`;
+    const difference = this.#difference ?? this.samples.itemDifference;
+    if (difference === undefined) return problems;
+    const text = `the standby's data differs from the primary's (${difference})`;
     return [{ code: 'STANDBY_DIFFERS', text, isBlocker: true }, ...problems];
   }
 

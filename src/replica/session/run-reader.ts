@@ -23,6 +23,8 @@ export interface RunReaderOptions {
    * `withReadsGuarded`).
    */
   readonly guardsOf: () => GuardTarget;
+  /** Called whenever an entry of the source is read for a member. */
+  readonly onEntry: (entry: Entry) => void;
   /** Called whenever a compaction entry is read for a member. */
   readonly onCompaction: (index: number, revision: number) => void;
 }
@@ -62,6 +64,7 @@ export class RunReader {
     const target = this.#options.guardsOf();
     return entries.map(entry => {
       try {
+        this.#options.onEntry(entry);
         this.#detectCompaction(entry);
         return rewriteEntry(entry, target);
       } catch (error) {

@@ -566,7 +566,11 @@ export class ReplicaSession {
       forward: config.forwardWrites ? data => this.forwarder.write(data) : undefined,
       hold: this.hold,
       requestId: () => requestId(id),
-      onCompaction: (index, revision) => this.hashes.compacted(index, revision),
+      onEntry: entry => this.readiness.samples.sampler.add(entry),
+      onCompaction: (index, revision) => {
+        this.hashes.compacted(index, revision);
+        this.readiness.samples.sampler.forgetKeys();
+      },
       log: storage.log,
       maxLogBytes: config.logMaxSize,
       source: this.link,

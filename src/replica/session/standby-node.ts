@@ -39,7 +39,7 @@ export interface StandbyNodeOptions
     ClientRequestsOptions,
     Pick<LeaderOptions, 'holdsTakeover'>,
     Pick<LeaderStepsOptions, 'departing'>,
-    Pick<RunReaderOptions, 'onCompaction' | 'guardsOf' | 'isMember'> {
+    Pick<RunReaderOptions, 'onEntry' | 'onCompaction' | 'guardsOf' | 'isMember'> {
   /** The real members, until `setMembers`. */
   readonly voters: readonly bigint[];
   readonly nonVoters: readonly bigint[];

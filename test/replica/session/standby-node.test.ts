@@ -141,6 +141,7 @@ function newStandby({
     hold: { isActive: false, noteRejection: () => undefined },
     isSourceLost: () => false,
     requestId: () => 1n,
+    onEntry: () => undefined,
     onCompaction: () => undefined,
     note: error => void notes.push(error),
     report: error => void notes.push(error),
