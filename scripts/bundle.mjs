@@ -19,8 +19,9 @@ export const LICENSE_SEPARATOR = `\n\n${'-'.repeat(80)}\n\n`;
  * inside the project, so that the packages left out of the bundle can be resolved.
  *
  * @param main a test's replacement for the entry point
+ * @param plugins a test's esbuild plugins
  */
-export async function bundle(folder, main = join(root, 'src/cli/main.ts')) {
+export async function bundle(folder, main = join(root, 'src/cli/main.ts'), plugins = []) {
   const { metafile } = await build({
     absWorkingDir: root,
     entryPoints: {
@@ -36,6 +37,7 @@ export async function bundle(folder, main = join(root, 'src/cli/main.ts')) {
     target: 'node20.19',
     format: 'esm',
     external: ['lmdb'],
+    plugins,
     define: { BUILD_COMMIT: JSON.stringify(commitOf(root)) },
     banner: { js: REQUIRE },
     sourcemap: true,

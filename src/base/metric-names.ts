@@ -66,7 +66,7 @@ export const METRICS = {
       'Unix time of the last confirmation from the destination. Alert on its age only in combination with the lag.',
     ),
     etcd_syncer_consistent: gauge(
-      "0 while a split transaction is only partly written to the destination or, in replica mode, while the standby's revision or hash differs from the source's; otherwise 1.",
+      "0 while a split transaction is only partly written to the destination or, in replica mode, while the standby's data is known to differ from the source's; otherwise 1.",
     ),
     etcd_syncer_leases: gauge(
       'Leases kept alive at the destination; in replica mode, the leases of the standby.',

@@ -48,6 +48,7 @@ const REHEARSAL_FORMAT_VERSION = 7;
  * Every transaction carries the checkpoint, so it must stay small.
  */
 const MAX_UPSTREAM = 16;
+const MAX_DOUBT_LENGTH = 240;
 
 /**
  * The result of reading the checkpoint key. `version` is the key's version, or 0 if it does not
@@ -109,6 +110,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     keeps_foreign: checkpoint.keepsForeign || undefined,
     history: checkpoint.history,
     diverged: checkpoint.diverged,
+    doubt: checkpoint.doubt?.slice(0, MAX_DOUBT_LENGTH),
     successor: checkpoint.successor?.toString(16),
     seat: checkpoint.learnerId?.toString(16),
     upstream:
@@ -264,6 +266,7 @@ const COMMON_FIELDS = z.object({
   ),
   history: NATURAL.optional(),
   diverged: lenient(z.string()),
+  doubt: lenient(z.string()),
   successor: lenient(HEX_ID),
   seat: lenient(HEX_ID),
   upstream: lenient(
@@ -315,6 +318,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     keepsForeign: fields.keeps_foreign,
     history: fields.history,
     diverged: fields.diverged,
+    doubt: fields.doubt,
     successor: fields.successor,
     learnerId: fields.seat,
     upstream: fields.upstream,

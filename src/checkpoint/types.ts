@@ -75,6 +75,11 @@ export interface Checkpoint {
    * destination's.
    */
   readonly diverged?: string | undefined;
+  /**
+   * Why the destination may differ from the source: an entry's result was computed wrongly, or could
+   * not be confirmed. Replication continues, and the next snapshot clears this.
+   */
+  readonly doubt?: string | undefined;
   /** The ID of the cluster that `resync` made the source in place of this one. */
   readonly successor?: bigint | undefined;
   /**

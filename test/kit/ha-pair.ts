@@ -6,6 +6,7 @@ import type { Status } from '../../src/server/status/status.ts';
 import type { EtcdBinaries } from './binaries-types.ts';
 import { EtcdCluster } from './cluster.ts';
 import { settledDifferences } from './compare.ts';
+import { mainFile } from './main-file.ts';
 import { freePort } from './ports.ts';
 import { Syncer } from './syncer.ts';
 
@@ -17,6 +18,8 @@ export interface HaPairOptions {
   /** The number of instances; defaults to 2. */
   readonly count?: number;
   readonly syncerArgs?: readonly string[];
+  /** The program's entry point; defaults to this checkout's. */
+  readonly main?: string;
   /** Gives all instances the same peer URL. */
   readonly sharesUrl?: boolean;
 }
@@ -69,7 +72,8 @@ export class HaPair {
         `--instance-name=r${i}`,
         ...syncerArgs,
       ];
-      syncers.push(await Syncer.create(args, shared === undefined ? {} : { peerUrl: shared }));
+      const { main = mainFile() } = options;
+      syncers.push(await Syncer.create(args, { main, ...(shared && { peerUrl: shared }) }));
     }
     return new HaPair(source, destination, syncers, dir);
   }

@@ -221,6 +221,8 @@ export interface Applied {
    * first reading that produces it. Readings that would crash the member are omitted.
    */
   readonly alternatives?: readonly Alternative[];
+  /** Set if the entry may have deleted something, but the primary could not be asked. */
+  readonly doubt?: string;
 }
 
 /**

@@ -109,6 +109,17 @@ export class LogTap implements LogObserver {
     return this.#timeline?.times.last;
   }
 
+  /** Links the pending snapshot at `index` into the timeline. */
+  async addReceived(index: number): Promise<void> {
+    this.#flush();
+    this.#withTimeline(async ({ dir, times }) => {
+      const pending = this.source.snapshots.find(index);
+      const path = pathOf.received(dir, index, Math.max(Date.now(), times.last.timeMs));
+      if (pending) await unlessMissing(link(pending.file, path));
+    });
+    await this.#queue;
+  }
+
   onContact(msSinceCaughtUp: number | undefined): void {
     const nowMs = Date.now();
     this.#arrivals.contact(

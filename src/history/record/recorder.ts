@@ -130,6 +130,11 @@ export class HistoryRecorder {
     return { base: current.bases.at(-1), isNextDue: isDue && this.#mayRetry, isWorking };
   }
 
+  /** Makes a pending snapshot the next base, because replaying the entries before it gave a wrong result. */
+  async addBase(log: RecordedLog['log'], index: number): Promise<void> {
+    await this.#taps.find(({ source }) => source.log === log)?.addReceived(index);
+  }
+
   /** Call this before the new source's log begins, so that its timeline continues the old one's. */
   noteSwitchover(switchover: Switchover): void {
     this.#switchover = switchover;

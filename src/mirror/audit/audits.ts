@@ -12,22 +12,26 @@ import type { SourceStream } from '../source/stream.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { KeyAudit, type KeyAuditOptions } from './key-audit.ts';
 import { KeySurvey } from './key-survey.ts';
+import { SelfCheck } from './self-check.ts';
 import { STRAY_PUT } from './stray-puts.ts';
 
 const ROUND_MS = 2_000;
 /** The verdict is a warning until the first round, so that is not left waiting. */
 const NOT_READY_MS = 50;
+/** After this long without a message from the source, there is nothing to compare the state with. */
+const SILENT_MS = 5_000;
 
 interface AuditedPipeline {
   readonly storage: LocalState;
   readonly destination: Pick<KeyAuditOptions, 'client' | 'filter'> & {
     readonly writer: DestinationWriter;
   };
-  readonly source: Pick<SourceStream, 'identity'>;
+  readonly source: Pick<SourceStream, 'identity' | 'model' | 'contact'>;
   readonly phase: Phase;
   readonly isReady: boolean;
   readonly isFrozen: boolean;
   readonly endSignal: AbortSignal;
+  holdEntries(): Disposable;
 }
 
 /** Gathers the evidence about keys that a good verdict needs, for as long as a pipeline writes. */
@@ -36,6 +40,8 @@ export class Audits {
   readonly #pipeline: AuditedPipeline;
   readonly #audit: KeyAudit;
   readonly #survey: KeySurvey;
+  /** undefined unless the source has a model. */
+  readonly #selfCheck: SelfCheck | undefined;
 
   constructor(context: RunContext, pipeline: AuditedPipeline) {
     const { config, errors, logger } = context;
@@ -54,10 +60,25 @@ export class Audits {
       logger,
       signal: pipeline.endSignal,
     });
+    const { source, storage } = pipeline;
+    this.#selfCheck =
+      source.model &&
+      new SelfCheck(context, {
+        model: source.model,
+        writer: pipeline.destination.writer,
+        isReady: () =>
+          this.#isComparable &&
+          (source.contact.silentMs ?? SILENT_MS) < SILENT_MS &&
+          storage.snapshots.find() === undefined,
+        holdEntries: () => pipeline.holdEntries(),
+        signal: pipeline.endSignal,
+      });
   }
 
-  get status(): Pick<Status, 'audit' | 'keys'> {
-    return this.#pipeline.isFrozen ? {} : { audit: this.#audit.status, keys: this.#survey.result };
+  get status(): Pick<Status, 'audit' | 'keys' | 'self_check'> {
+    if (this.#pipeline.isFrozen) return {};
+    const self_check = this.#selfCheck?.status;
+    return { audit: this.#audit.status, keys: this.#survey.result, self_check };
   }
 
   /** Describes the replicated keys that are known to differ, if there are any. */
@@ -70,20 +91,28 @@ export class Audits {
     this.#audit.noteOwn(revision);
   }
 
+  /** See `SelfCheck.suspendRepairs`. */
+  suspendRepairs(): Disposable | undefined {
+    return this.#selfCheck?.suspendRepairs();
+  }
+
   /** Call it once the checkpoint is claimed. Never rejects. */
   async run(): Promise<void> {
+    const report = (error: unknown): void => {
+      if (!this.#pipeline.endSignal.aborted)
+        this.#context.logger.warn({ reason: errorText(error) }, 'stopped verifying the keys');
+    };
+    await Promise.all([this.#auditKeys().catch(report), this.#selfCheck?.run().catch(report)]);
+  }
+
+  async #auditKeys(): Promise<void> {
     const { storage, endSignal } = this.#pipeline;
     using audit = this.#audit;
-    try {
-      while (!this.#pipeline.isFrozen) {
-        while (!this.#isComparable) await pause(NOT_READY_MS, endSignal);
-        this.#survey.update(storage.state);
-        await audit.audit();
-        await pause(ROUND_MS, endSignal);
-      }
-    } catch (error) {
-      if (!endSignal.aborted)
-        this.#context.logger.warn({ reason: errorText(error) }, 'stopped verifying the keys');
+    while (!this.#pipeline.isFrozen) {
+      while (!this.#isComparable) await pause(NOT_READY_MS, endSignal);
+      this.#survey.update(storage.state);
+      await audit.audit();
+      await pause(ROUND_MS, endSignal);
     }
   }
 

@@ -80,6 +80,7 @@ export class SourceFollower implements Follower<BufferedSource> {
           return checkpoint();
         },
         isBlank: false,
+        setDoubt: () => undefined,
         // Only the active instance reads the destination's users.
         reviewAuth: async () => undefined,
         seed: () => {

@@ -72,6 +72,8 @@ export class ApplyLoop {
   /** Leases that replayed entries revoked. A crash may have left them at the destination. */
   readonly #replayedRevokes = new Set<bigint>();
   #commitIndex = 0;
+  /** The last entry that may be applied; see `hold`. */
+  #heldAt = Number.POSITIVE_INFINITY;
   #resume: (() => void) | undefined;
   #writes = 0;
   /** Ring buffer with one key from each of the most recent writes. */
@@ -92,7 +94,7 @@ export class ApplyLoop {
 
   /** True when every entry received from the source has been applied. */
   get isIdle(): boolean {
-    return this.#resume !== undefined;
+    return this.#resume !== undefined && this.#commitIndex <= this.#heldAt;
   }
 
   /**
@@ -118,6 +120,17 @@ export class ApplyLoop {
   committed(index: number): void {
     this.#commitIndex = Math.max(this.#commitIndex, index);
     this.#resume?.();
+  }
+
+  /** Applies only the entries that are committed by now, until the result is disposed of. */
+  hold(): Disposable {
+    this.#heldAt = this.#commitIndex;
+    return {
+      [Symbol.dispose]: () => {
+        this.#heldAt = Number.POSITIVE_INFINITY;
+        this.#resume?.();
+      },
+    };
   }
 
   /** Wakes the loop when a snapshot is pending or the source has reported its position. */
@@ -147,7 +160,7 @@ export class ApplyLoop {
       await writer.waitForRoom();
       await this.#waitForOverlayRoom();
       await this.#applyOutOfBand();
-      const commit = this.#commitIndex;
+      const commit = Math.min(this.#commitIndex, this.#heldAt);
       const entries = await this.#nextEntries(commit);
       await this.#applyAll(entries, commit);
       const waitMs = batchingDelayMs(entries.length);
@@ -343,6 +356,7 @@ export class ApplyLoop {
     const position = { index: entry.index, term: entry.term };
     const effects = effectsOf(position, applied, filter, state, entry);
     onApplied(applied);
+    if (applied.doubt !== undefined) writer.setDoubt(applied.doubt);
     const key = isWrite(applied) ? replicatedKeyOf(applied, filter) : undefined;
     if (key !== undefined) {
       this.#writtenKeys[this.#writes % RECENT_WRITES] = key;

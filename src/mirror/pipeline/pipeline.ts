@@ -314,12 +314,18 @@ export class Pipeline {
     return await this.source.barrier(timeoutMs, signal);
   }
 
+  /** See `ApplyLoop.hold`. */
+  holdEntries(): Disposable {
+    return this.#apply.hold();
+  }
+
   /**
    * Permanently stops accepting entries, for a promotion. Resolves when all accepted entries are
    * confirmed.
    */
   async freeze(): Promise<void> {
     this.#isFrozen = true;
+    this.audits.suspendRepairs();
     this.#apply.stop();
     await this.#applying;
     if (!(await this.destination.writer.drain(Number.POSITIVE_INFINITY))) {

@@ -20,7 +20,10 @@ import { SkippedDeletes } from './skipped-deletes.ts';
 interface SnapshotInstallOptions {
   readonly pending: PendingSnapshots;
   readonly state: State;
-  readonly writer: Pick<DestinationWriter, 'checkpoint' | 'isBlank' | 'seed' | 'reviewAuth'>;
+  readonly writer: Pick<
+    DestinationWriter,
+    'checkpoint' | 'isBlank' | 'seed' | 'reviewAuth' | 'setDoubt'
+  >;
   /**
    * The state from before the last `resync`, if any. It shows which data at the destination was
    * replicated, and so may be deleted.
@@ -212,6 +215,7 @@ export class SnapshotInstall {
       ownedIndex: state.confirmed.index,
       releaseMapped: () => store.releaseMapped(),
     });
+    writer.setDoubt(undefined);
   }
 
   /** Seeds the destination, with all that is known about which of its keys were replicated. */

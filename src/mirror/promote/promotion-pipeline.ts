@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { LocalState } from '../../storage/data-dir/storage.ts';
+import type { Audits } from '../audit/audits.ts';
 import type { Destination } from '../pipeline/destination.ts';
 import type { ReplicationEnd, RetireResult } from '../source/stream.ts';
 
@@ -41,7 +42,7 @@ export interface PromotionPipeline {
   /** The source's recent commit rate in entries per second, if known. */
   readonly sourceRate: number | undefined;
   /** Absent unless replication is running. */
-  readonly audits?: { readonly changedKeys: string | undefined };
+  readonly audits?: Pick<Audits, 'changedKeys' | 'suspendRepairs'>;
   /** True while a snapshot is being received, or written to the destination. */
   readonly isSnapshotComing: boolean;
   /** Returns the source's commit index as of this call, or undefined on timeout. */

@@ -152,6 +152,7 @@ export class PromotionReadiness {
       revision: Math.max(state.confirmedReader.revision, checkpoint?.revision ?? 0),
       isWriting: checkpoint !== undefined,
       changedKeys: replication.audits?.changedKeys,
+      ...(checkpoint && { doubt: replication.destination.writer.doubt }),
       held: replication.destination.auth?.held ?? [],
       ...change,
     });
@@ -210,6 +211,8 @@ export class PromotionReadiness {
     limitMs: number,
     signal: AbortSignal,
   ): Promise<void> {
+    const { acceptLoss, dryRun } = this.#options.request;
+    using _ = acceptLoss && !dryRun ? replication.audits?.suspendRepairs() : undefined;
     await this.#drainTo(replication, barrier ?? replication.committed, limitMs, signal);
     if (barrier === undefined) return;
     const writesBefore = replication.writes;
@@ -304,6 +307,7 @@ export class PromotionReadiness {
     this.record({
       ...assessCopy(checkpoint, this.#facts),
       ...assessUndo(checkpoint, replication.committed),
+      doubt: replication.destination.writer.doubt ?? checkpoint.doubt,
       isInRehearsal: checkpoint.opening?.kind === 'rehearsing',
       revision: Math.max(this.#facts.revision, checkpoint.revision),
     });

@@ -14,6 +14,7 @@ import {
   type PromotionVerdict,
   UNSENT_WRITES,
 } from '../../server/promotion/types.ts';
+import { describeDoubt } from '../../server/status/fields/audit-status.ts';
 import { compareRevisions } from '../guards/revisions.ts';
 import { ephemeralWarnings } from './ephemeral-keys.ts';
 import { lockWarnings } from './lock-keys.ts';
@@ -61,6 +62,7 @@ export function evaluatePromotion(
       ...lockWarnings(facts.lockKeys),
       ...(request.rehearsal ? [] : ephemeralWarnings(facts.ephemeralKeys)),
       ...changedKeyWarnings(facts, request),
+      ...doubtWarnings(facts, request),
       ...unappliedAuthWarnings(facts),
       ...(request.rehearsal ? skippedTtlWarnings : raisedTtlWarnings)(facts, request),
       ...graceWarnings(facts),
@@ -121,6 +123,10 @@ function findBlockers(facts: PromotionFacts, request: PromotionRequest): Promoti
       code: 'PROMOTE_BEHIND',
       text: `${formatEntries(missingEntries(facts))} that the primary has committed did not arrive: see the recent errors in \`etcd-syncer status\` for the cause`,
     });
+  }
+  if (facts.doubt !== undefined && !request.acceptLoss && !request.rehearsal) {
+    const text = `${describeDoubt(facts.doubt)}: wait until etcd-syncer has repaired it, or use --accept-loss`;
+    found.push({ code: 'STANDBY_DIFFERS', text });
   }
   if (lateWrites > 0 && !request.acceptLoss) {
     found.push({
@@ -239,6 +245,11 @@ function changedKeyWarnings(
   if (changedKeys === undefined) return [];
   const advice = ': `etcd-syncer check --repair` restores them if the primary responds';
   return [{ code: 'CHECK_DIFFERENT', text: changedKeys + (dryRun ? advice : '') }];
+}
+
+function doubtWarnings({ doubt }: PromotionFacts, request: PromotionRequest): PromotionIssue[] {
+  if (doubt === undefined || !(request.acceptLoss || request.rehearsal)) return [];
+  return [{ code: 'STANDBY_DIFFERS', text: describeDoubt(doubt) }];
 }
 
 /** `held` lists the changes to users and roles that were not applied to the destination. */

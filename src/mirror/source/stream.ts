@@ -131,10 +131,25 @@ export interface IncomingSnapshot {
   readonly transfer?: Progress;
 }
 
+/** The result of one comparison of the state with the source. */
+export type Comparison =
+  | { readonly kind: 'same' | 'inconclusive' }
+  /** `divided` means that one member differs from the state, but another agrees with it. */
+  | { readonly kind: 'differs' | 'divided'; readonly reason: string };
+
+/** For a source whose entries are requests, so that their results are computed and may be wrong. */
+export interface SourceModel {
+  /** Compares a sample of the state with the source. */
+  compare(): Promise<Comparison>;
+  /** Adds a pending snapshot that is newer than every entry committed before this call. */
+  fetchSnapshot(signal: AbortSignal): Promise<void>;
+}
+
 /** An open source. */
 export interface SourceStream {
   readonly identity: StreamIdentity;
   readonly entries: SourceEntries;
+  readonly model?: SourceModel | undefined;
   /** Last index that can be read. */
   readonly committed: number;
   readonly progress: SourceProgress;

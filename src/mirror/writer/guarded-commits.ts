@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { isRetried } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
@@ -87,7 +88,10 @@ export type CheckpointScope = Pick<
 >;
 
 /** Checkpoint fields that a claim inherits from the existing checkpoint. */
-type Lineage = Pick<Checkpoint, 'source' | 'history' | 'diverged' | 'learnerId' | 'audited'>;
+type Lineage = Pick<
+  Checkpoint,
+  'source' | 'history' | 'diverged' | 'doubt' | 'learnerId' | 'audited'
+>;
 
 type PutOp = Extract<KeyOp, { readonly kind: 'put' }>;
 
@@ -153,6 +157,11 @@ export class GuardedCommits {
     return this.#checkpoint;
   }
 
+  /** The doubt that the next checkpoint will carry. */
+  get doubt(): string | undefined {
+    return this.#repeatedFields.doubt;
+  }
+
   /** The number of pipelined transactions that have not finished. */
   get inFlight(): number {
     return this.#inFlight.length;
@@ -205,11 +214,11 @@ export class GuardedCommits {
       const { seeding, ...prepared } = await prepare(existing);
       const source = local.source === 'raft' ? undefined : local.source;
       const scope = { ...prepared, source };
-      const { history, diverged, learnerId, upstream = [] } = existing ?? {};
+      const { history, diverged, doubt, learnerId, upstream = [] } = existing ?? {};
       // Without a mark, as from an older release, the audit begins at the last write.
       const { revision, version } = found;
       const audited = existing && (existing.audited ?? { revision, version });
-      this.#repeatedFields = { ...scope, upstream, history, diverged, learnerId, audited };
+      this.#repeatedFields = { ...scope, upstream, history, diverged, doubt, learnerId, audited };
       const claimed: Checkpoint = {
         ...(existing ?? { clusterId, index: 0, term: 0, revision: 1, partsDone: 0 }),
         ...scope,
@@ -323,23 +332,15 @@ export class GuardedCommits {
   }
 
   /**
-   * Sets the clusters that are replicated into the source (see upstreamOf) for all later
-   * checkpoints. A change makes `ageMs` infinite, so that the writer rewrites the checkpoint
-   * immediately.
+   * Sets a field for all later checkpoints. A change makes `ageMs` infinite, so that the writer
+   * rewrites the checkpoint immediately.
    */
-  setUpstream(upstream: readonly bigint[]): void {
-    if (upstream.join() === this.#repeatedFields.upstream?.join()) return;
-    this.#repeatedFields = { ...this.#repeatedFields, upstream };
-    this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
-  }
-
-  /**
-   * Sets or clears the learner ID for all later checkpoints. A change is written immediately, as
-   * for `setUpstream`.
-   */
-  setLearnerId(learnerId: bigint | undefined): void {
-    if (learnerId === this.#repeatedFields.learnerId) return;
-    this.#repeatedFields = { ...this.#repeatedFields, learnerId };
+  setField<Name extends 'upstream' | 'learnerId' | 'doubt'>(
+    name: Name,
+    value: Checkpoint[Name],
+  ): void {
+    if (isDeepStrictEqual(value, this.#repeatedFields[name])) return;
+    this.#repeatedFields = { ...this.#repeatedFields, [name]: value };
     this.#checkpointAtMs = Number.NEGATIVE_INFINITY;
   }
 

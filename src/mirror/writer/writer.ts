@@ -146,6 +146,11 @@ export class DestinationWriter {
     return this.#commits.checkpoint;
   }
 
+  /** See `Checkpoint.doubt`. It may not have been committed yet. */
+  get doubt(): string | undefined {
+    return this.#commits.doubt;
+  }
+
   /** The destination's revision as of the last batch; 0 until the checkpoint is claimed. */
   get revision(): number {
     return this.#revision;
@@ -306,7 +311,7 @@ export class DestinationWriter {
    * etcd-syncers.
    */
   setUpstream(clusterIds: readonly bigint[]): void {
-    this.#commits.setUpstream(clusterIds);
+    this.#commits.setField('upstream', clusterIds);
     if (this.#sender.refreshInMs === 0) this.#wake?.();
   }
 
@@ -315,7 +320,13 @@ export class DestinationWriter {
    * none, as for a snapshot file.
    */
   setLearnerId(learnerId: bigint | undefined): void {
-    this.#commits.setLearnerId(learnerId);
+    this.#commits.setField('learnerId', learnerId);
+    if (this.#sender.refreshInMs === 0) this.#wake?.();
+  }
+
+  /** Records in the checkpoint why the destination may differ from the source, or that it no longer does. */
+  setDoubt(doubt: string | undefined): void {
+    this.#commits.setField('doubt', doubt);
     if (this.#sender.refreshInMs === 0) this.#wake?.();
   }
 

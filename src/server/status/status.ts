@@ -6,7 +6,7 @@ import type { PromotionOptions } from '../promotion/options.ts';
 import type { PromotionStatus } from '../promotion/types.ts';
 import type { Restart, TokenStatus } from '../restarts/types.ts';
 import type { Verdict } from './fields/assessment.ts';
-import type { AuditStatus } from './fields/audit-status.ts';
+import type { AuditStatus, SelfCheckStatus } from './fields/audit-status.ts';
 import type { WriteHoldStatus } from './fields/cleanup-status.ts';
 import type { FailoverStatus } from './fields/failover-status.ts';
 import type { HaStatus } from './fields/ha-status.ts';
@@ -286,6 +286,7 @@ export interface Status extends SourceSections {
   /** The last check made by --check-interval. */
   readonly check?: CheckStatus;
   readonly audit?: AuditStatus | undefined;
+  readonly self_check?: SelfCheckStatus | undefined;
   /** Mirror mode, once caught up: whether the keys are Kubernetes', and why the prefixes match none. */
   readonly keys?:
     | {

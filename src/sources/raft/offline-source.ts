@@ -1,3 +1,4 @@
+import { SyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { undoOnError } from '../../base/util/undo-on-error.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
@@ -46,7 +47,12 @@ export class RaftOfflineSource implements OfflineSource {
       state,
       profile: () =>
         this.#versions.profileAt(state.resolved.index + 1, state.membership.clusterVersion),
-      resolver: new AmbiguityResolver({ reference: undefined, settled, logger }),
+      resolver: new AmbiguityResolver({
+        reference: undefined,
+        stillHas: options.config.sourceEndpoints.length > 0 ? primaryIsDown : undefined,
+        settled,
+        logger,
+      }),
     });
     // After a reset, the log's commit index may be beyond its last entry.
     const commit = Math.min(log.hardState.commit, log.lastIndex);
@@ -104,6 +110,10 @@ export class RaftOfflineSource implements OfflineSource {
     await this.#versions.idle();
     await closeStorage(this.local);
   }
+}
+
+function primaryIsDown(): Promise<never> {
+  return Promise.reject(new SyncerError('SOURCE_UNREACHABLE', 'the primary is not connected'));
 }
 
 /**

@@ -1,7 +1,10 @@
 import type { Position } from '../../base/model/position.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
+import { ownEndpoints } from '../../clusters/identity.ts';
 import type { RunContext } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
+import { TransferProgress } from '../../download/transfer-progress.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { Entry } from '../../etcd/wire/types.ts';
 import type { FeedPositions } from '../../learner/ha/feed-frames.ts';
 import { countWrites, WRITES } from '../../learner/node/late-writes.ts';
@@ -14,6 +17,7 @@ import type {
   SourceConsumer,
   SourceContact,
   SourceEntries,
+  SourceModel,
   SourceStream,
   StreamIdentity,
 } from '../../mirror/source/stream.ts';
@@ -24,9 +28,12 @@ import type { SourceSections } from '../../server/status/fields/source-status.ts
 import { LogSpace } from '../../storage/data-dir/log-space.ts';
 import type { Storage } from '../../storage/data-dir/storage.ts';
 import { AmbiguityResolver } from './entries/ambiguity-resolver.ts';
+import { stillHas } from './entries/deletions.ts';
 import { RaftEntries } from './entries/raft-entries.ts';
 import { ReferenceMember } from './entries/reference-member.ts';
 import { LogFeed } from './ha/log-feed.ts';
+import { ModelCheck } from './model/model-check.ts';
+import { fetchRepairSnapshot } from './model/repair-snapshot.ts';
 import { type LearnerConnection, retireLearner } from './retire-learner.ts';
 
 /** The learner's membership, together with the storage and clients opened for it. */
@@ -55,6 +62,8 @@ export interface OpenLearner
  */
 export class RaftSource implements SourceStream {
   readonly entries: SourceEntries;
+  /** undefined without a client URL of the source. */
+  readonly model: SourceModel | undefined;
   /** Streams the log to passive instances. */
   readonly feed: LogFeed;
   readonly v2Keys: V2Keys;
@@ -64,6 +73,8 @@ export class RaftSource implements SourceStream {
   readonly #storage: Storage;
   readonly #link: SourceLink;
   readonly #space: LogSpace;
+  /** The download of a snapshot for a repair, while it lasts. */
+  #repair: { readonly progress: TransferProgress; readonly done: Promise<void> } | undefined;
 
   constructor(context: RunContext, options: OpenLearner, consumer: SourceConsumer) {
     const { config, logger, errors } = context;
@@ -108,12 +119,30 @@ export class RaftSource implements SourceStream {
       errors,
       onFailed: consumer.onFailed,
     });
+    const client = source.reference ?? source.client;
+    const check =
+      client &&
+      new ModelCheck({
+        state,
+        filter: keyFilterOf(config),
+        client,
+        endpoints: () => (source.reference ? [] : ownEndpoints('source', config)),
+        readIndex: (timeoutMs, signal) => this.barrier(timeoutMs, signal),
+        logger,
+        signal: consumer.signal,
+      });
+    this.model = check && {
+      compare: () => check.compare(),
+      fetchSnapshot: signal => this.#fetchSnapshot(client, signal).then(() => check.recheckItems()),
+    };
     const raftEntries = new RaftEntries({
+      onDecided: check && ((entry, applied) => check.sampler.add(entry, applied)),
       log,
       state,
       profile: () => this.#link.profileAt(state.resolved.index + 1),
       resolver: new AmbiguityResolver({
         reference: source.reference && new ReferenceMember(source.reference),
+        stillHas: client && ((deleted, before) => stillHas(client, deleted, before)),
         settled,
         logger,
       }),
@@ -148,7 +177,7 @@ export class RaftSource implements SourceStream {
   }
 
   get incomingSnapshot(): IncomingSnapshot | undefined {
-    const { progress: transfer } = this.#link.shortcut;
+    const transfer = this.#link.shortcut.progress ?? this.#repair?.progress.current;
     if (transfer !== undefined) return { bytes: transfer.done, transfer };
     const { isReceivingSnapshot, snapshotBytes } = this.#link.transport;
     return isReceivingSnapshot ? { bytes: snapshotBytes } : undefined;
@@ -175,11 +204,16 @@ export class RaftSource implements SourceStream {
       cluster_id: membership.clusterId.toString(16),
     };
     this.#context.logger.info(ids, 'joined the primary as a learner');
+    if (this.model === undefined)
+      this.#context.logger.warn(
+        'without --source-endpoints, etcd-syncer cannot check its results against the primary',
+      );
     await this.#link.start(signal);
     void this.#checkForV2Keys();
   }
 
   async stop(): Promise<void> {
+    await Promise.allSettled([this.#repair?.done]);
     await this.#link.stop();
     await this.feed.finish();
   }
@@ -229,6 +263,22 @@ export class RaftSource implements SourceStream {
     );
   }
 
+  async #fetchSnapshot(client: EtcdClient, signal: AbortSignal): Promise<void> {
+    const { membership, source, storage } = this.#options;
+    const progress = new TransferProgress();
+    const done = fetchRepairSnapshot(this.#context, {
+      client,
+      sizes: source.sizes,
+      storage,
+      learnerId: membership.memberId,
+      committed: () => this.committed,
+      progress,
+      signal,
+    });
+    this.#repair = { progress, done };
+    await done.finally(() => (this.#repair = undefined));
+  }
+
   /**
    * Checks for v2 keys written before the local log starts. If the source does not answer, v2 keys
    * are only detected in its entries and snapshots.
@@ -254,7 +304,8 @@ export class RaftSource implements SourceStream {
       levelSeconds: leaderCommit.secondsSinceCaughtUp,
       rate: Math.ceil(Number(leaderCommit.rate.toPrecision(2))),
       held: this.#consumer.held(),
-      settled: settled.entries,
+      // During a repair, a copy of the state would be no better than a passive instance's own.
+      ...(state.confirmed.index >= settled.entries.forgotten && { settled: settled.entries }),
     };
   }
 }

@@ -49,9 +49,14 @@ export class SettledReadings {
     const past = readings.filter(({ index }) => index <= durable);
     const dropped = past.slice(0, -KEPT_FOR_PASSIVE_INSTANCES);
     await this.replace({
-      forgotten: dropped.at(-1)?.index ?? forgotten,
+      forgotten: Math.max(dropped.at(-1)?.index ?? 0, forgotten),
       readings: [...readings.slice(dropped.length), settled],
     });
+  }
+
+  /** Makes passive instances copy the state, instead of computing the entries up to `index` themselves. */
+  async forgetUpTo(index: number): Promise<void> {
+    await this.replace({ ...this.#entries, forgotten: index });
   }
 
   /** Durably replaces all readings, for example with those of the active instance. */
@@ -69,7 +74,7 @@ function byIndex({ readings }: SettledEntries): ReadonlyMap<number, SettledReadi
 
 /** The readings that ambiguous entries were applied with. Stored and sent as JSON. */
 export interface SettledEntries {
-  /** Readings up to this index may have been discarded. */
+  /** Results up to this index cannot be computed again: their readings are gone, or they were repaired. */
   readonly forgotten: number;
   /** Sorted by index. */
   readonly readings: readonly SettledReading[];

@@ -45,6 +45,7 @@ async function installed(checkpoint: Partial<Checkpoint>) {
       index: 0,
       ...checkpoint,
     },
+    setDoubt: (_doubt: string | undefined) => undefined,
     seed: async ({ before, owned }: SeedingTarget) => {
       const users = [...(owned?.()?.auth.users.keys() ?? [])];
       seedCalls.push({ before: before() !== undefined, users });

@@ -259,7 +259,7 @@ describe('guarded commits', () => {
     const first = commitsOf(destination, 'first');
     await first.claim(LOCAL, async () => ({}));
     expect(first.ageMs).toBeLessThan(60_000);
-    first.setUpstream([5n, 2n ** 64n - 1n]);
+    first.setField('upstream', [5n, 2n ** 64n - 1n]);
     expect(first.ageMs).toBe(Number.POSITIVE_INFINITY);
     await first.commitPipelined(at(1, 'first'), put('1'));
     const second = commitsOf(destination, 'second');
@@ -267,7 +267,7 @@ describe('guarded commits', () => {
     await second.commit(at(2, 'second'), put('2'));
     const upstream = (): unknown => decodeCheckpoint(destination.checkpoint).upstream;
     expect(upstream()).toEqual([5n, 2n ** 64n - 1n]);
-    second.setUpstream([]);
+    second.setField('upstream', []);
     await second.commit(at(3, 'second'), put('3'));
     expect(upstream()).toBeUndefined();
   });
@@ -276,7 +276,7 @@ describe('guarded commits', () => {
     const destination = new FakeDestination();
     const first = commitsOf(destination, 'first');
     await first.claim(LOCAL, async () => ({}));
-    first.setLearnerId(5n);
+    first.setField('learnerId', 5n);
     expect(first.ageMs).toBe(Number.POSITIVE_INFINITY);
     await first.commitPipelined(at(1, 'first'), put('1'));
     const second = commitsOf(destination, 'second');
@@ -284,9 +284,9 @@ describe('guarded commits', () => {
     await second.commit(at(2, 'second'), put('2'));
     const learnerId = (): unknown => decodeCheckpoint(destination.checkpoint).learnerId;
     expect(learnerId()).toBe(5n);
-    second.setLearnerId(5n);
+    second.setField('learnerId', 5n);
     expect(second.ageMs).toBeLessThan(60_000);
-    second.setLearnerId(undefined);
+    second.setField('learnerId', undefined);
     await second.commit(at(3, 'second'), put('3'));
     expect(learnerId()).toBeUndefined();
   });

@@ -143,3 +143,40 @@ test('keeps the default outcome and reports the entry when there is no reference
   expect(lines.join('')).toContain('ENTRY_AMBIGUOUS');
   expect(lines.join('')).toContain('3/17 empty');
 });
+
+/** Deletes `a` unless the member proposed it. */
+function ambiguousDelete(): { state: MemoryState; applied: Applied } {
+  const key = utf8ToByteString('a');
+  const state = new MemoryState();
+  const record = { createRevision: 2, modRevision: 2, version: 1, lease: 0n, value: Buffer.of() };
+  state.advance([{ kind: 'put', key, record, previousLease: 0n }]);
+  const deleting: Applied = {
+    outcome: { kind: 'applied' },
+    changes: [{ kind: 'delete', key, previousLease: 0n }, made],
+  };
+  const alternatives = [
+    { reading: 'first', applied: deleting },
+    { reading: 'other', applied: { outcome: { kind: 'refused', reason: 'no' }, changes: [] } },
+  ] as const;
+  return { state, applied: { ...AMBIGUOUS, changes: deleting.changes, alternatives } };
+}
+
+test.each([
+  ['deletes what the primary no longer has', async () => false, 'first', undefined],
+  ['keeps what the primary still has', async () => true, 'other', undefined],
+  [
+    'keeps everything, and says so, if the primary does not answer',
+    () => Promise.reject(new Error('away')),
+    'other',
+    expect.stringContaining('entry 17 may have deleted data'),
+  ],
+])('for an ambiguous delete, %s', async (_, stillHas, reading, doubt) => {
+  const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
+  const settler = new AmbiguityResolver({ reference: undefined, stillHas, settled, logger });
+  const { state, applied } = ambiguousDelete();
+  const chosen = await settler.settle(ENTRY, applied, state, 10);
+  expect(chosen.changes).toEqual(reading === 'first' ? applied.changes : []);
+  expect(chosen.outcome).toMatchObject({ kind: 'ambiguous', taken: reading });
+  expect(chosen.doubt).toEqual(doubt);
+  expect(settled.get(17, 3)).toBe(reading);
+});

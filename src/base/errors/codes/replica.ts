@@ -121,20 +121,26 @@ export const REPLICA_ERRORS = {
     appliesTo: ['replica'],
   },
   STANDBY_UNCOMPARED: {
-    what: 'etcd-syncer could not compare the revisions or hashes of the primary and the standby. Until it succeeds, a difference would go undetected.',
-    why: 'A peer URL of the primary or the standby does not answer requests for /members/hashkv, or the primary does not serve reads at --source-endpoints.',
+    what: "etcd-syncer could not compare the standby's data with the primary's. Until it succeeds, a difference would go undetected.",
+    why: 'The primary does not serve reads at --source-endpoints, or does not let --source-user read. In replica mode, a peer URL of the primary or the standby may also fail to answer requests for /members/hashkv.',
     action:
       "After a start or a switchover, wait a few seconds for the first check. If the message has a URL, test it from etcd-syncer's host with `curl -v`, and fix what blocks it; no restart is needed. If the primary advertises peer URLs that this host cannot reach, restart etcd-syncer with reachable ones in --source-peers (docs/networks.md).",
+    actionIn: {
+      raft: "From etcd-syncer's host, test the primary with `etcdctl --endpoints=SOURCE get x` and etcd-syncer's credentials, and fix what blocks it. If the primary has authentication enabled, give etcd-syncer a --source-user with the root role.",
+    },
     effect: 'reported',
-    appliesTo: ['replica'],
+    appliesTo: ['raft', 'replica'],
   },
   STANDBY_DIFFERS: {
-    what: "A member of the standby has applied the primary's entries, but has another revision or hash. Replication continues and a failover is possible, but it would not give clients the primary's data.",
-    why: 'The clusters run etcd releases that check permissions differently (`STANDBY_RELEASE_DIFFERS`), or a database is corrupt.',
+    what: "The primary's entries had another result at the standby than at the primary, or may have had. Replication continues and a failover is possible, but it might not give clients the primary's data.",
+    why: 'In mirror mode, the primary runs an etcd release that applies some request in a way that etcd-syncer does not know, or it could not be asked about an ambiguous entry. In replica mode, the clusters run releases that check permissions differently (`STANDBY_RELEASE_DIFFERS`). In either mode, a database may be corrupt.',
     action:
-      'Run the same etcd release on both sides, and check the primary with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/replica-mode.md). It receives a snapshot, and the error clears once all hashes match.',
+      'Run the same etcd release on both sides, and check the primary with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/replica-mode.md). It receives a snapshot, and the error clears once the data matches.',
+    actionIn: {
+      raft: "Leave etcd-syncer running: it repairs the standby from a snapshot, which needs the root role at the primary. If the difference returns, upgrade etcd-syncer, or use --source=watch until a release knows the primary's version. Please report a bug with the message and that version.",
+    },
     effect: 'reported',
-    appliesTo: ['replica'],
+    appliesTo: ['raft', 'replica'],
   },
   STANDBY_NOT_APPLYING: {
     what: 'A member has not applied the committed entries within 5 s, so it could not serve clients.',
@@ -329,7 +335,7 @@ export const REPLICA_ERRORS = {
     action:
       "Run `etcdctl --endpoints=SOURCE endpoint hashkv --cluster` to see which members differ. Back up one member of each hash (`etcdctl snapshot save FILE`). The majority's data is usually correct; to be sure, read the keys that matter on each member (`etcdctl --endpoints=URL get --prefix KEY --consistency=s`). Then replace the members with wrong data one at a time. Leave etcd-syncer running.",
     effect: 'reported',
-    appliesTo: ['replica'],
+    appliesTo: ['raft', 'replica'],
   },
   STANDBY_ENTRY: {
     what: "The primary's log has an entry that etcd-syncer does not recognize, and that could crash the standby's members.",

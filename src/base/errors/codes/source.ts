@@ -197,7 +197,7 @@ export const SOURCE_ERRORS = {
   },
   ENTRY_AMBIGUOUS: {
     what: "The primary's members may have applied one request differently, so they may now hold different values.",
-    why: "For a few kinds of request, etcd's result depends on the member's patch version and build, on alarms, or (up to 3.6) on which member the client was connected to. The standby got the result of a member that the client was not connected to.",
+    why: "For a few kinds of request, etcd's result depends on the member's patch version and build, on alarms, or (up to 3.6) on which member the client was connected to. The standby got the result of a member that the client was not connected to, unless that would have deleted something that the primary still has.",
     action:
       'Take the keys from the `entry` field of the log line, and read them on each primary member and at the standby: `etcdctl --endpoints=URL get KEY --consistency=s`. If all values agree, no action is needed. If they differ, write the correct value at the primary again, which repairs every member and the standby. If your clients all use one member, restart etcd-syncer with its client URL in --reference-member, so that its result wins in future. If the entry grants a permission, compare `etcdctl role get ROLE` on both clusters; if they differ, always revoke a permission of that role before you grant it again.',
     effect: 'reported',

@@ -30,7 +30,7 @@ export function evaluateStandby(
   facts: PromotionFacts,
   request: PromotionRequest,
 ): PromotionVerdict {
-  const common = evaluatePromotion(facts, request);
+  const common = evaluatePromotion({ ...facts, doubt: standby.checkpoint?.doubt }, request);
   const isRecorded = standby.checkpoint?.opening !== undefined;
   const hindrances = isRecorded ? [] : [...blockers(standby), ...common.hindrances];
   const advice = standby.leases > 0 ? suggestGrace(request).map(text => ({ text })) : [];

@@ -22,3 +22,21 @@ export function describeChangedKeys({ changed_keys, examples }: AuditStatus): st
   const some = changed_keys > examples.length ? 'such as ' : '';
   return `another client has changed or deleted ${formatCountOf(changed_keys, 'replicated key')} at the standby (${some}${names})`;
 }
+
+/** With the raft source in mirror mode: whether the results computed from the log match the primary. */
+export interface SelfCheckStatus {
+  /** The age of the latest comparison that matched. Absent until there is one, and after a difference. */
+  readonly seconds?: number | undefined;
+  /** Why the standby may differ from the primary. Present until it has been repaired. */
+  readonly doubt?: string | undefined;
+  /** Present while the primary's members disagree with each other. */
+  readonly divided?: string | undefined;
+  /** Why the latest comparison or repair failed. */
+  readonly failure?: string | undefined;
+  /** The number of repairs since replication last started. */
+  readonly repairs: number;
+}
+
+export function describeDoubt(doubt: string): string {
+  return `the standby's data may differ from the primary's (${doubt})`;
+}

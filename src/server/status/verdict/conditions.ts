@@ -11,7 +11,7 @@ import { CLOSED } from '../../../clusters/primary/record.ts';
 import { checkNewest } from '../../../etcd/client/supported-releases.ts';
 import { MAY_KEEP_LOST_WRITES } from '../../promotion/skip-compaction.ts';
 import { EPHEMERAL_IN_ZOOKEEPER, NOT_APPLIED, UNSENT_WRITES } from '../../promotion/types.ts';
-import { describeChangedKeys } from '../fields/audit-status.ts';
+import { describeChangedKeys, describeDoubt } from '../fields/audit-status.ts';
 import {
   describeHold,
   describeLeftovers,
@@ -209,6 +209,7 @@ function checkKeys(status: Status): ReturnType<Check> {
         "the copy is unverified: its digest differs from the leader's",
       ),
     ...problemsOf(status, code => KEY_PROBLEMS.includes(code)),
+    findDoubt(status),
     audit !== undefined &&
       audit.changed_keys > 0 &&
       coded(status, 'CHECK_DIFFERENT', describeChangedKeys(audit)),
@@ -227,7 +228,25 @@ function checkKeys(status: Status): ReturnType<Check> {
     met: 'no other client has changed a replicated key',
     unknown: `replicated keys have not been checked for other clients' changes${reason && ` (${reason})`}`,
   });
-  return [...differences, (verified.state === 'met' && findStrayClient(status)) || verified];
+  const other = verified.state === 'met' && (findStrayClient(status) ?? findUncompared(status));
+  return [...differences, other || verified];
+}
+
+function findDoubt(status: Status): Finding | undefined {
+  const { doubt, divided, failure } = status.self_check ?? {};
+  if (divided !== undefined) return coded(status, 'STANDBY_SOURCE_DIVIDED', divided);
+  if (doubt === undefined) return undefined;
+  const repair = failure ? `the repair has failed (${failure})` : 'it has not been repaired yet';
+  return coded(status, 'STANDBY_DIFFERS', `${describeDoubt(doubt)}, and ${repair}`);
+}
+
+function findUncompared(status: Status): Finding | undefined {
+  if (status.self_check === undefined || hasLostSource(status)) return undefined;
+  const { seconds = Number.POSITIVE_INFINITY, failure } = status.self_check;
+  if (seconds <= STALE_SECONDS) return undefined;
+  const text = "the replicated data has not been compared with the primary's";
+  if (failure === undefined) return unknown(text);
+  return { ...coded(status, 'STANDBY_UNCOMPARED', `${text} (${failure})`), state: 'unknown' };
 }
 
 function findStrayClient({ audit }: Status): Finding | undefined {

@@ -8,17 +8,18 @@ import type { SourceProfile } from '../../../apply/types.ts';
 import { errorText, toSyncerError } from '../../../base/errors/errors.ts';
 import type { Logger } from '../../../base/logger.ts';
 import type { Alternative, Applied, StateReader } from '../../../base/model/changes.ts';
+import { orAborted } from '../../../base/util/or-aborted.ts';
 import { isEtcdError } from '../../../etcd/client/grpc-errors.ts';
 import { describeEntry } from '../../../etcd/wire/describe.ts';
 import type { Entry } from '../../../etcd/wire/types.ts';
 import type { SettledReadings } from '../../../storage/data-dir/settled-readings.ts';
+import { type Deletions, deletionsOf } from './deletions.ts';
 import type { ReferenceMember } from './reference-member.ts';
 
-/**
- * How long to skip the reference member after a failed request, so that later entries do not each
- * wait for it.
- */
+/** How long to skip a server after a failed request, so that later entries do not each wait for it. */
 const PAUSE_MS = 30_000;
+/** A failover may be waiting for the entry. */
+const PRIMARY_TIMEOUT_MS = 3_000;
 /**
  * Maximum length of an entry's description in a log line. An entry may hold thousands of
  * operations.
@@ -28,6 +29,8 @@ const MAX_DESCRIPTION_LENGTH = 2_000;
 interface AmbiguityResolverOptions {
   /** undefined without --reference-member. */
   readonly reference: ReferenceMember | undefined;
+  /** Returns true if the primary has any of these now. undefined if it can never be asked. */
+  readonly stillHas?: ((deleted: Deletions, before: StateReader) => Promise<boolean>) | undefined;
   readonly settled: SettledReadings;
   readonly logger: Logger;
 }
@@ -37,11 +40,12 @@ interface AmbiguityResolverOptions {
  * choice.
  *
  * The resolver reads the affected keys from the member named by --reference-member, and picks the
- * reading that matches them. If that fails, the entry is reported and keeps its default reading.
+ * reading that matches them. Otherwise the entry is reported and keeps its default reading, but nothing
+ * is deleted for it unless the primary has deleted it too.
  */
 export class AmbiguityResolver {
   readonly #options: AmbiguityResolverOptions;
-  #pausedUntilMs = 0;
+  readonly #pausedUntilMs = { reference: 0, primary: 0 };
 
   constructor(options: AmbiguityResolverOptions) {
     this.#options = options;
@@ -58,9 +62,9 @@ export class AmbiguityResolver {
   }
 
   /**
-   * Returns the entry's effect on the reference member. If that is unknown, logs ENTRY_AMBIGUOUS
-   * and returns `applied`. Whenever a reference member is configured, the chosen reading is stored
-   * durably so that a replay does not ask again.
+   * Returns the entry's effect on the reference member. If that is unknown, logs ENTRY_AMBIGUOUS.
+   * Whenever a server was asked, the chosen reading is stored durably so that a replay does not ask
+   * again.
    *
    * @param applied the result of the default reading, with the alternatives
    * @param before the state before the entry
@@ -77,17 +81,45 @@ export class AmbiguityResolver {
     const { index, term } = entry;
     const logFields = { index, term, entry: describeEntry(entry).slice(0, MAX_DESCRIPTION_LENGTH) };
     if (typeof answer === 'string') {
-      this.#report(logFields, applied, answer);
-      const taken = applied.alternatives?.[0];
-      if (reference !== undefined && taken !== undefined) {
-        await settled.add({ index, term, reading: taken.reading }, durable);
-      }
-      return applied;
+      const checked = await this.#checkDeletions(entry, applied, before);
+      const chosen = checked ?? applied;
+      this.#report(logFields, chosen, answer);
+      if ((reference !== undefined || checked !== undefined) && chosen.outcome.kind === 'ambiguous')
+        await settled.add({ index, term, reading: chosen.outcome.taken }, durable);
+      return chosen;
     }
     const { reading } = answer;
     await settled.add({ index, term, reading }, durable);
     logger.info({ ...logFields, reading }, 'settled an ambiguous entry using the reference member');
     return answer.applied;
+  }
+
+  /**
+   * If the default reading deletes something and another does not, lets the primary choose between
+   * them. Without its answer, nothing is deleted. Returns undefined if there is nothing to ask.
+   */
+  async #checkDeletions(
+    { index }: Entry,
+    applied: Applied,
+    before: StateReader,
+  ): Promise<Applied | undefined> {
+    const { stillHas } = this.#options;
+    const { outcome, alternatives = [] } = applied;
+    const deleted = deletionsOf(applied);
+    const keeper = alternatives.find(each => deletionsOf(each.applied) === undefined);
+    if (!(stillHas && deleted && keeper) || outcome.kind !== 'ambiguous') return undefined;
+    const readings = [outcome.taken, ...outcome.readings.filter(name => name !== keeper.reading)];
+    const kept = { ...keeper.applied, outcome: { ...outcome, readings, taken: keeper.reading } };
+    const doubt = `entry ${index} may have deleted data, which was kept because the primary could not be asked`;
+    if (performance.now() < this.#pausedUntilMs.primary) return { ...kept, doubt };
+    try {
+      const timeout = AbortSignal.timeout(PRIMARY_TIMEOUT_MS);
+      return (await orAborted(stillHas(deleted, before), timeout)) ? kept : applied;
+    } catch (error) {
+      this.#pausedUntilMs.primary = performance.now() + PAUSE_MS;
+      this.#options.logger.warn({ reason: errorText(error) }, doubt);
+      return { ...kept, doubt };
+    }
   }
 
   #report(logFields: object, { outcome }: Applied, reason: string): void {
@@ -113,7 +145,7 @@ export class AmbiguityResolver {
     if (reference === undefined) return '';
     const keys = keysToCompare(applied);
     if (keys.length === 0) return 'the entry changes no keys under any reading';
-    if (performance.now() < this.#pausedUntilMs)
+    if (performance.now() < this.#pausedUntilMs.reference)
       return 'not queried, because a recent request failed';
     try {
       await reference.waitForApplied(entry.index);
@@ -131,7 +163,7 @@ export class AmbiguityResolver {
       // A compaction error shows that the member is up, and it may still have the next entry's
       // revisions, so do not pause.
       const isCompacted = isEtcdError(error, 'required revision has been compacted');
-      if (!isCompacted) this.#pausedUntilMs = performance.now() + PAUSE_MS;
+      if (!isCompacted) this.#pausedUntilMs.reference = performance.now() + PAUSE_MS;
       return `${toSyncerError(error).code}: ${errorText(error)}`;
     }
   }

@@ -21,6 +21,8 @@ export interface RaftEntriesOptions {
    */
   readonly profile: () => SourceProfile;
   readonly resolver: AmbiguityResolver;
+  /** Called with each result, before an ambiguous one is settled. */
+  readonly onDecided?: ((entry: Entry, applied: Applied) => void) | undefined;
 }
 
 /**
@@ -70,8 +72,9 @@ export class RaftEntries implements SourceEntries<Entry> {
   }
 
   #settleIfAmbiguous(entry: Entry, applied: Applied): Applied | Promise<Applied> {
+    const { state, resolver, onDecided } = this.#options;
+    onDecided?.(entry, applied);
     if (applied.outcome.kind !== 'ambiguous') return applied;
-    const { state, resolver } = this.#options;
     return resolver.settle(entry, applied, state, state.durable.index);
   }
 }

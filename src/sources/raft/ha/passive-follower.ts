@@ -337,7 +337,7 @@ export class PassiveFollower implements Follower<Storage> {
   async #storeSettled(entries: SettledEntries): Promise<void> {
     const { state, settled } = this.#storage;
     if (state.confirmed.index < entries.forgotten) {
-      const text = `the active instance no longer has its decisions on ambiguous entries up to ${entries.forgotten}`;
+      const text = `only the active instance's state has the results of the entries up to ${entries.forgotten}`;
       throw new SyncerError('STANDBY_BEHIND', text);
     }
     await settled.replace(entries);
