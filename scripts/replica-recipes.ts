@@ -6,7 +6,14 @@ import { backdateOutage } from '../test/kit/outage.ts';
 import type { Syncer } from '../test/kit/syncer.ts';
 import { until } from '../test/kit/until.ts';
 import { DATA, type Operation, type Sample } from '../test/upgrade/sample.ts';
-import { leaveBacklog, rehearse, replicate, stop, waitForStep } from './sample-steps.ts';
+import {
+  LASTING_GRACE,
+  leaveBacklog,
+  rehearse,
+  replicate,
+  stop,
+  waitForStep,
+} from './sample-steps.ts';
 
 type Recorder = (sample: Sample) => Promise<void>;
 
@@ -82,12 +89,13 @@ export async function rehearsingAgain(sample: Sample): Promise<void> {
 export async function undoingFailover(sample: Sample): Promise<void> {
   const syncer = await replicate(sample);
   await failOver(sample);
-  await killDuring(sample, syncer, 'promote --undo', 'seeding');
+  const flags = [`--cluster-id=${await sample.destination.clusterId()}`];
+  await killDuring(sample, syncer, 'promote --undo', 'seeding', flags);
 }
 
 /** Fails back during the grace of a failover, which moves that grace to the switchover record. */
 export async function failedBackInGrace(sample: Sample): Promise<void> {
-  const syncer = await replicate(sample, ['--lease-grace=600', `--lease-grace-prefix=${DATA}`]);
+  const syncer = await replicate(sample, LASTING_GRACE);
   await failOver(sample);
   await sample.perform('failback');
   await stop(syncer);
@@ -209,7 +217,7 @@ async function startInstances(sample: Sample): Promise<{ active: Syncer; passive
 /** Promotes the standby while the source is down. Then the source returns, and each gets a write. */
 async function failOver(sample: Sample): Promise<void> {
   await sample.source.stop();
-  await sample.operate(['promote', '--accept-loss']);
+  await sample.operate(['promote', '--accept-loss', '--leases-in-background']);
   await sample.source.startAndWait();
   await diverge(sample);
 }
@@ -225,10 +233,11 @@ async function killDuring(
   syncer: Syncer,
   operation: Operation,
   step: string,
+  flags: readonly string[] = [],
 ): Promise<void> {
   await sample.untilReadyFor(operation);
   const interrupt = new AbortController();
-  const args = [...operation.split(' '), '--yes', ...sample.operatorFlags()];
+  const args = [...operation.split(' '), '--yes', ...flags, ...sample.operatorFlags()];
   const command = sample.command(args, interrupt.signal);
   await waitForStep(() => recordedStep(sample), step);
   await syncer.kill('SIGKILL');

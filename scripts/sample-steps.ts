@@ -11,6 +11,8 @@ import type { SampleServer } from '../test/upgrade/sample-server.ts';
 
 export const BULK_KEYS = Array.from({ length: BULK.keys }, (_, i) => `${BULK.prefix}${1_000 + i}`);
 export const BULK_VALUE = 'x'.repeat(BULK.valueBytes);
+/** A grace is counted from the recording, and must still last when a test restores the sample. */
+export const LASTING_GRACE = ['--lease-grace=2000000000', `--lease-grace-prefix=${DATA}`];
 
 export async function fillSource({ source }: Sample): Promise<void> {
   for (const key of BULK_KEYS) await source.put(key, BULK_VALUE);
@@ -75,21 +77,17 @@ export async function rehearsing(sample: Sample): Promise<void> {
   await stop(await rehearse(sample));
 }
 
-/** Replicates with the file that `init` writes. The source has a host name, whose address is stored. */
+/** Replicates with the file that `init` writes. */
 export async function initialized(sample: Sample): Promise<void> {
   const { source, destination } = sample;
   await fillSource(sample);
-  const byName = source.clientUrl.replace('127.0.0.1', 'localhost');
-  const flags = sample.runFlags().map(flag => flag.replace(source.clientUrl, byName));
   // A replica's own --mode comes later, and wins.
-  await sample.output(['init', '--mode=mirror', ...flags]);
+  await sample.output(['init', '--mode=mirror', ...sample.runFlags()]);
   const interrupt = new AbortController();
   const service = sample.command(['run', `--config=${INIT_FILE}`], interrupt.signal);
   await sample.untilReplicating(sample.operatorFlags());
   await source.put(`${DATA}followed`, 'yes');
   await destination.untilValue(`${DATA}followed`, 'yes');
-  const addresses = join(sample.dataDir(), 'addresses.json');
-  await until(() => readFileSync(addresses, 'utf8').includes('localhost'), 'the stored address');
   await until(async () => {
     const { history } = JSON.parse(await sample.operate(['status', '--json']));
     return history.windows.length === 1;
@@ -113,8 +111,7 @@ export async function withClientFacts(sample: Sample): Promise<void> {
 
 /** Kills the service during the grace of a failover that has skipped the compaction. */
 export async function interruptedGrace(sample: Sample): Promise<void> {
-  const options = ['--skip-compaction', '--lease-grace=600', `--lease-grace-prefix=${DATA}`];
-  const syncer = await replicate(sample, options);
+  const syncer = await replicate(sample, ['--skip-compaction', ...LASTING_GRACE]);
   await sample.source.stop();
   await sample.operate(['promote', '--accept-loss', '--leases-in-background']);
   await syncer.kill('SIGKILL');

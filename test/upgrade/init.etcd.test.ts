@@ -8,6 +8,7 @@ import { KEEP_HISTORY } from './history-commands.ts';
 import { expectNoCopy, NEW_KEY } from './mirror-checks.ts';
 import { expectNotSeeded } from './replica-checks.ts';
 import { DATA, INIT_FILE, Sample } from './sample.ts';
+import { testFrom } from './test-from.ts';
 
 async function expectReplicatingWithFile(sample: Sample): Promise<void> {
   const flags = sample.configFlags(INIT_FILE);
@@ -20,8 +21,8 @@ async function expectReplicatingWithFile(sample: Sample): Promise<void> {
   expect(await Promise.race([service, replicates()]), 'the exit of run').toBeUndefined();
 }
 
-describe.concurrent('0061478: run continues with the configuration that init wrote', () => {
-  test('mirror mode, addresses 1', async () => {
+describe.concurrent('run continues with the configuration that init wrote', () => {
+  test('0061478, mirror mode, addresses 1', async () => {
     await using sample = await Sample.restore('0061478/init');
     // Read directly, because the program uses the file only while no name server responds.
     expect(await new DataDir(sample.dataDir()).addresses.read()).toEqual({
@@ -30,8 +31,13 @@ describe.concurrent('0061478: run continues with the configuration that init wro
     await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
   });
 
-  longTest('replica mode', async () => {
-    await using sample = await Sample.restore('0061478/replica-init');
+  longTest('5d14ad3, mirror mode', async () => {
+    await using sample = await Sample.restore('5d14ad3/init');
+    await expectNoCopy(sample, [NEW_KEY], () => expectReplicatingWithFile(sample));
+  });
+
+  testFrom({ '0061478': longTest, '5d14ad3': longTest }, 'replica mode', async release => {
+    await using sample = await Sample.restore(`${release}/replica-init`);
     await expectReplicatingWithFile(sample);
     expect(await sample.destination.keys(DATA)).toEqual(await sample.source.keys(DATA));
     await expectNotSeeded(sample.destination);

@@ -12,8 +12,8 @@ import { DATA, FAR_LESS_THAN_A_COPY, LEASED, Sample } from './sample.ts';
 import { savedValues, valuesIn } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = { '3c29ab0': test, '0061478': longTest };
-const WITH_DIRECTION_AND_NAMES = { '34c12d7': longTest, '0061478': test };
+const RELEASES = { '3c29ab0': test, '0061478': longTest, '5d14ad3': longTest };
+const WITH_DIRECTION_AND_NAMES = { '34c12d7': longTest, '0061478': test, '5d14ad3': longTest };
 const FOLLOWED = `${DATA}followed`;
 /** Written to the old source after the promotion. */
 const LOST = `${DATA}lost`;

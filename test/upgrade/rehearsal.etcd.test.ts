@@ -2,6 +2,8 @@
 // @module-tag data-safety
 
 // Upgrades during a rehearsal or its undo. The tests assert only what an operator can observe.
+import { readFileSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { longTest } from '../kit/long.ts';
 import type { Syncer } from '../kit/syncer.ts';
@@ -13,7 +15,7 @@ import { testFrom } from './test-from.ts';
 
 const REHEARSED = `${DATA}rehearsed`;
 const BACKLOG = `${DATA}backlog`;
-const RELEASES = { '34c12d7': longTest, '0061478': test };
+const RELEASES = { '34c12d7': longTest, '0061478': test, '5d14ad3': longTest };
 
 async function resumeRehearsal(sample: Sample): Promise<Syncer> {
   const syncer = await sample.run();
@@ -64,6 +66,34 @@ describe.concurrent('a rehearsal stays open', () => {
     },
   );
 
+  testFrom(
+    { '5d14ad3': longTest },
+    '`keepsHistory`: an undo returns to replication',
+    async release => {
+      await using sample = await Sample.restore(`${release}/replica-rehearsing-uncompacted`);
+      const syncer = await resumeRehearsal(sample);
+      await sample.operate(['promote', '--undo', '--yes']);
+      await replica.expectReplicating(sample, syncer, 0);
+      await expectUndone(sample, syncer);
+    },
+  );
+
+  testFrom(
+    { '5d14ad3': test },
+    '`earlierUndos`: a new data directory continues the count of undos',
+    async release => {
+      await using sample = await Sample.restore(`${release}/replica-rehearsing-again`);
+      rmSync(sample.dataDir(), { recursive: true });
+      const syncer = await resumeRehearsal(sample);
+      await sample.perform('promote --undo');
+      await replica.expectReplicating(sample, syncer, 0);
+      await expectDiscarded(sample);
+      // Read directly, because only other instances are told the count, to order their records.
+      const { undo } = JSON.parse(readFileSync(join(sample.dataDir(), 'switchover.json'), 'utf8'));
+      expect(undo).toMatchObject({ attempts: 2, undone: 2 });
+    },
+  );
+
   for (const name of ['rehearsing', 'replica-rehearsing'])
     testFrom(
       { ...RELEASES, '0061478': longTest },
@@ -96,27 +126,38 @@ describe.concurrent('a rehearsal stays open', () => {
   );
 });
 
-describe.concurrent('0061478: run finishes an interrupted undo', () => {
+describe.concurrent('run finishes an interrupted undo', () => {
+  const releases = (define: typeof longTest) => ({ '0061478': define, '5d14ad3': longTest });
+
   for (const [step, define] of Object.entries({ requested: longTest, comparing: test }))
-    define(`mirror mode, ${step}: the keys are not copied again`, async () => {
-      await using sample = await Sample.restore(`0061478/undo-${step}`);
-      const before = await sample.destination.keys(DATA);
-      const syncer = await sample.run();
-      await mirror.expectReplicating(sample, syncer);
-      await expectUndone(sample, syncer);
-      const changed = mirror.changedKeys(before, await sample.destination.keys(DATA));
-      // The undo raises the lease's TTL again, which rewrites its key.
-      expect(changed).toEqual([BACKLOG, LEASED, mirror.NEW_KEY, REHEARSED]);
-    });
+    testFrom(
+      releases(define),
+      `mirror mode, ${step}: the keys are not copied again`,
+      async release => {
+        await using sample = await Sample.restore(`${release}/undo-${step}`);
+        const before = await sample.destination.keys(DATA);
+        const syncer = await sample.run();
+        await mirror.expectReplicating(sample, syncer);
+        await expectUndone(sample, syncer);
+        const changed = mirror.changedKeys(before, await sample.destination.keys(DATA));
+        // That release's rehearsal lowered the lease's TTL, and raising it again rewrites its key.
+        const leased = release === '0061478' ? [LEASED] : [];
+        expect(changed).toEqual([BACKLOG, ...leased, mirror.NEW_KEY, REHEARSED]);
+      },
+    );
 
   for (const [step, define] of Object.entries({ saving: longTest, seeding: test }))
-    define(`replica mode, ${step}: the standby returns to the source's revisions`, async () => {
-      await using sample = await Sample.restore(`0061478/replica-undo-${step}`);
-      const syncer = await sample.run();
-      await replica.expectReplicating(sample, syncer, 0);
-      await expectUndone(sample, syncer);
-      await replica.expectNotSeeded(sample.source);
-    });
+    testFrom(
+      releases(define),
+      `replica mode, ${step}: the standby returns to the source's revisions`,
+      async release => {
+        await using sample = await Sample.restore(`${release}/replica-undo-${step}`);
+        const syncer = await sample.run();
+        await replica.expectReplicating(sample, syncer, 0);
+        await expectUndone(sample, syncer);
+        await replica.expectNotSeeded(sample.source);
+      },
+    );
 });
 
 longTest(

@@ -16,8 +16,14 @@ import { DATA, Sample } from './sample.ts';
 import { testFrom } from './test-from.ts';
 
 /** The releases that have every sample. */
-const RECENT = { '10dfc38': test, '3c29ab0': longTest, '0061478': longTest };
-const ALL = { '370c6cc': test, '10dfc38': longTest, '3c29ab0': longTest, '0061478': longTest };
+const RECENT = { '10dfc38': test, '3c29ab0': longTest, '0061478': longTest, '5d14ad3': longTest };
+const ALL = {
+  '370c6cc': test,
+  '10dfc38': longTest,
+  '3c29ab0': longTest,
+  '0061478': longTest,
+  '5d14ad3': longTest,
+};
 
 async function untilWarm(passive: Syncer): Promise<void> {
   await passive.until(({ ha }) => ha?.standby?.warm === true);

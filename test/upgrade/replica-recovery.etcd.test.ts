@@ -18,7 +18,7 @@ import { DATA, Sample } from './sample.ts';
 import { savedValues } from './saved-writes.ts';
 import { testFrom } from './test-from.ts';
 
-const RELEASES = { '3c29ab0': test, '0061478': longTest };
+const RELEASES = { '3c29ab0': test, '0061478': longTest, '5d14ad3': longTest };
 const FOLLOWED = `${DATA}followed`;
 
 describe.concurrent('replication continues without a snapshot', () => {
@@ -100,11 +100,18 @@ describe.concurrent('promote --standby-only', () => {
   );
 });
 
-for (const [name, skipped] of Object.entries({ 'by-snapshot': 7_200_000, 'in-rounds': 220_000 }))
-  longTest(
-    `0178b94, skipping ${name}: run finishes, and a failback finds the lost write`,
-    async () => {
-      await using sample = await Sample.restore(`0178b94/skipping-${name}`);
+/** The first wrote the fields of replica record 4 before that format had its number. */
+const SKIPS = [
+  ['by-snapshot', 7_200_000, { '0178b94': longTest, '5d14ad3': test }],
+  ['in-rounds', 220_000, { '0178b94': longTest, '5d14ad3': longTest }],
+] as const;
+
+for (const [name, skipped, releases] of SKIPS)
+  testFrom(
+    releases,
+    `replica record 4, skipping ${name}: run finishes, and a failback finds the lost write`,
+    async release => {
+      await using sample = await Sample.restore(`${release}/skipping-${name}`);
       const { source, destination } = sample;
       const syncer = await sample.run();
       await syncer.until(({ promotion }) => promotion?.step === 'done');
@@ -120,7 +127,12 @@ for (const [name, skipped] of Object.entries({ 'by-snapshot': 7_200_000, 'in-rou
   );
 
 /** Those after the first have a `.switchover` file. */
-const WITH_TIMELINES = { '3c29ab0': test, '34c12d7': longTest, '0061478': longTest };
+const WITH_TIMELINES = {
+  '3c29ab0': test,
+  '34c12d7': longTest,
+  '0061478': longTest,
+  '5d14ad3': longTest,
+};
 
 testFrom(
   WITH_TIMELINES,
@@ -130,7 +142,8 @@ testFrom(
     const { source: standby, destination: primary } = sample;
     const deleted = `${DATA}deleted`;
     const mistake = Number((await primary.get(FOLLOWED))?.modRevision);
-    const deletion = mistake - 1;
+    // That release's switchover used a revision for the primary record.
+    const deletion = mistake - 1 - (release === '5d14ad3' ? 1 : 0);
     expect(await restoredValue(sample, deletion - 1, deleted)).toBe('soon');
     expect(await restoredValue(sample, mistake, FOLLOWED)).toBe('by mistake');
 

@@ -21,7 +21,13 @@ import { testFrom } from './test-from.ts';
 const BACKLOG_AND_NEW = [`${DATA}backlog`, `${DATA}deleted`, NEW_KEY];
 
 /** The releases that have every sample. Those after 370c6cc changed none of the formats in this file. */
-const RECENT = { '370c6cc': test, '10dfc38': longTest, '3c29ab0': longTest, '0061478': longTest };
+const RECENT = {
+  '370c6cc': test,
+  '10dfc38': longTest,
+  '3c29ab0': longTest,
+  '0061478': longTest,
+  '5d14ad3': longTest,
+};
 const ALL = { '719d9bc': test, ...RECENT };
 
 describe.concurrent('an upgrade continues without a new copy', () => {
