@@ -28,23 +28,24 @@ const surface = {
   ...readDocumentedSurface(checkout),
   ...readDeploySurface(checkout),
   routes: await listRoutes(programOf(checkout)),
-  status: Object.fromEntries(statusFields().map(field => [field, true])),
+  status: statusFields('Status'),
+  gatewayStatus: statusFields('GatewayStatus'),
   json,
 };
 const path = join(import.meta.dirname, '../testdata/surface.json');
 writeFileSync(path, `${JSON.stringify(surface, null, 2)}\n`);
 
 /** Lists every field that /status can have. Types do not exist at run time, so the compiler names them in an error. */
-function statusFields(): string[] {
+function statusFields(type: string): Record<string, true> {
   const src = join(checkout, 'src');
   const file = readdirSync(src, { recursive: true, encoding: 'utf8' })
     .filter(name => name.endsWith('status.ts'))
-    .find(name => readFileSync(join(src, name), 'utf8').includes('export interface Status '));
-  if (file === undefined) throw new Error(`${src} has no interface Status`);
+    .find(name => readFileSync(join(src, name), 'utf8').includes(`export interface ${type} `));
+  if (file === undefined) throw new Error(`${src} has no interface ${type}`);
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-surface-'));
   try {
     const lines = [
-      `import type { Status } from ${JSON.stringify(join(src, file))};`,
+      `import type { ${type} as Status } from ${JSON.stringify(join(src, file))};`,
       "export const all: never = '' as unknown as FieldsOf<Status>;",
       readFileSync(join(import.meta.dirname, 'fields-of.ts'), 'utf8'),
     ];
@@ -63,8 +64,8 @@ function statusFields(): string[] {
     const { stdout } = spawnSync(tsc, ['-p', dir, '--noErrorTruncation'], { encoding: 'utf8' });
     const [line = ''] = stdout.split('\n');
     const fields = [...line.matchAll(/"([\w.]+)"/g)].map(([, field = '']) => field);
-    if (!fields.includes('phase')) throw new Error(`the compiler did not list fields: ${stdout}`);
-    return fields;
+    if (!fields.includes('verdict')) throw new Error(`the compiler did not list fields: ${stdout}`);
+    return Object.fromEntries(fields.map(field => [field, true]));
   } finally {
     rmSync(dir, { recursive: true });
   }

@@ -5,8 +5,10 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parse } from 'yaml';
 import { freePort } from '../test/kit/ports.ts';
+import { Program } from '../test/kit/program.ts';
 import { runCommand } from '../test/kit/run-command.ts';
 import { Syncer } from '../test/kit/syncer.ts';
+import { until } from '../test/kit/until.ts';
 
 export interface DocumentedSurface {
   /** Flags without dashes, which are also the keys of the configuration file. */
@@ -119,8 +121,8 @@ export async function listCommands(
 }
 
 /**
- * Lists the routes of every configuration. No cluster is needed, because the HTTP port opens before
- * either side responds.
+ * Lists the routes of every configuration, and of the gateway. No cluster is needed, because the
+ * HTTP port opens before either side responds.
  */
 export async function listRoutes(program: string): Promise<Record<string, Routes>> {
   const unused = async (): Promise<string> => `127.0.0.1:${await freePort()}`;
@@ -144,34 +146,58 @@ export async function listRoutes(program: string): Promise<Record<string, Routes
   };
   const routes: Record<string, Routes> = {};
   for (const [name, flags] of Object.entries(configurations)) {
-    routes[name] = await routesWith(program, flags);
+    routes[name] = await inFolder(dir => routesOfService(program, flags, dir));
   }
+  const gateway = [...mirror, `--listen-addr=${await unused()}`];
+  routes.gateway = await inFolder(dir => routesOfGateway(program, gateway, dir));
   return routes;
 }
 
-async function routesWith(program: string, flags: readonly string[]): Promise<Routes> {
+async function inFolder<T>(work: (dir: string) => Promise<T>): Promise<T> {
   const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-surface-'));
   try {
-    const tokenFile = join(dir, 'token');
-    writeFileSync(tokenFile, 'a-token-of-the-tests', { mode: 0o600 });
-    await using syncer = await Syncer.create([...flags, `--http-token-file=${tokenFile}`], {
-      main: program,
-    });
-    syncer.start();
-    await syncer.until(() => true);
-    // The message of a 404 lists all paths, and that of a 405 the methods of one path.
-    const errorOf = async (path: string): Promise<string> => {
-      const response = await fetch(`http://${syncer.httpAddress}${path}`, { method: 'DELETE' });
-      return ((await response.json()) as { message: string }).message;
-    };
-    const routes: Record<string, string> = {};
-    for (const path of (await errorOf('/-')).match(/(?<= )\/[\w/-]*/g) ?? []) {
-      // The files of the status page are not public.
-      if (path.startsWith('/page/')) continue;
-      routes[path] = ((await errorOf(path)).match(/\b(GET|POST)\b/g) ?? []).join(' ');
-    }
-    return routes;
+    return await work(dir);
   } finally {
     rmSync(dir, { recursive: true });
   }
+}
+
+async function routesOfService(
+  main: string,
+  flags: readonly string[],
+  dir: string,
+): Promise<Routes> {
+  const tokenFile = join(dir, 'token');
+  writeFileSync(tokenFile, 'a-token-of-the-tests', { mode: 0o600 });
+  await using syncer = await Syncer.create([...flags, `--http-token-file=${tokenFile}`], { main });
+  syncer.start();
+  await syncer.until(() => true);
+  return await routesAt(syncer.httpAddress);
+}
+
+async function routesOfGateway(
+  main: string,
+  flags: readonly string[],
+  dir: string,
+): Promise<Routes> {
+  const address = `127.0.0.1:${await freePort()}`;
+  const args = ['gateway', ...flags, `--data-dir=${dir}`, `--metrics-addr=${address}`];
+  await using _gateway = new Program(args, {}, { main });
+  await until(async () => (await fetch(`http://${address}/status`)).ok, "the gateway's HTTP port");
+  return await routesAt(address);
+}
+
+async function routesAt(address: string): Promise<Routes> {
+  // The message of a 404 lists all paths, and that of a 405 the methods of one path.
+  const errorOf = async (path: string): Promise<string> => {
+    const response = await fetch(`http://${address}${path}`, { method: 'DELETE' });
+    return ((await response.json()) as { message: string }).message;
+  };
+  const routes: Record<string, string> = {};
+  for (const path of (await errorOf('/-')).match(/(?<= )\/[\w/-]*/g) ?? []) {
+    // The files of the status page are not public.
+    if (path.startsWith('/page/')) continue;
+    routes[path] = ((await errorOf(path)).match(/\b(GET|POST)\b/g) ?? []).join(' ');
+  }
+  return routes;
 }

@@ -10,6 +10,7 @@ import {
   readDeploySurface,
   readDocumentedSurface,
 } from '../scripts/surface.ts';
+import type { GatewayStatus } from '../src/gateway/status.ts';
 import type { Status } from '../src/server/status/status.ts';
 // Written by scripts/list-surface.ts.
 import released from '../testdata/surface.json' with { type: 'json' };
@@ -84,7 +85,7 @@ describe(`the surface of release ${released.commit} is kept`, () => {
     expect(losses).toEqual([]);
   }, 300_000);
 
-  test('HTTP routes of every configuration', async () => {
+  test('HTTP routes of every configuration, and of the gateway', async () => {
     const routes = await listRoutes(MAIN);
     const losses = Object.entries<Routes>(released.routes).flatMap(([name, before]) =>
       lost(before, routes[name] ?? {}, hasAllWords).map(loss => `${name}: ${loss}`),
@@ -92,9 +93,11 @@ describe(`the surface of release ${released.commit} is kept`, () => {
     expect(losses).toEqual([]);
   }, 120_000);
 
-  test('fields of /status', () => {
+  test("fields of the service's and the gateway's /status", () => {
     // Checked by `npm run typecheck`, whose error names the missing fields.
-    type Missing = Exclude<keyof typeof released.status, FieldsOf<Status>>;
+    type Missing =
+      | Exclude<keyof typeof released.status, FieldsOf<Status>>
+      | Exclude<keyof typeof released.gatewayStatus, FieldsOf<GatewayStatus>>;
     const gone: [Missing] extends [never] ? 'nothing' : Missing = 'nothing';
     expect(gone).toBe('nothing');
   });
