@@ -20,6 +20,10 @@ function gatewaySeries(name: string, labels = 'instance="g"'): string {
   return `etcd_syncer_gateway_${name}{job="etcd-syncer-gateway",${labels}}`;
 }
 
+const GATEWAY_UP = 'up{job="etcd-syncer-gateway",instance="g"}';
+const GATEWAY_EXPIRY =
+  'etcd_syncer_certificate_expiry_timestamp_seconds{job="etcd-syncer-gateway",instance="g",file="g.crt"}';
+
 /** Start times of a process that restarts every `minutes`. */
 function restartsEvery(minutes: number): string {
   return Array.from({ length: 180 }, (_, minute) => minute - (minute % minutes)).join(' ');
@@ -27,6 +31,8 @@ function restartsEvery(minutes: number): string {
 
 /** Three hours of healthy operation. The clock starts at 0. */
 export const HEALTHY: Series = {
+  [GATEWAY_UP]: '1x180',
+  [GATEWAY_EXPIRY]: '17280000x180',
   [gatewaySeries('ready')]: '1x180',
   [gatewaySeries('problems')]: '0x180',
   [gatewaySeries('connections')]: '800x180',
@@ -106,6 +112,11 @@ const OLD_SOURCE_WRITTEN: Series = {
 
 /** Situations that look like trouble but must not fire any alert. */
 export const QUIET: Readonly<Record<string, Series>> = {
+  'no gateway is used': { [GATEWAY_UP]: '_x180' },
+  'a gateway is replaced': {
+    [GATEWAY_UP]: '1x5 stale',
+    'up{job="etcd-syncer-gateway",instance="h"}': '_x5 1x180',
+  },
   'a standby in replica mode is receiving its first snapshot': {
     [series('etcd_syncer_lag_entries')]: '9x180',
     [series('etcd_syncer_last_confirmed_timestamp_seconds')]: '0x180',
@@ -309,6 +320,8 @@ export const ALERT_CASES: readonly AlertCase[] = [
     alert: 'EtcdSyncerGatewaysDisagree',
     change: { [gatewaySeries('serving', 'instance="i",cluster="destination"')]: '1x180' },
   },
+  { alert: 'EtcdSyncerGatewayDown', change: { [GATEWAY_UP]: '1x5 stale' } },
+  { alert: 'EtcdSyncerCertificateEnds', change: { [GATEWAY_EXPIRY]: '2500000x180' }, hours: 7 },
   { alert: 'EtcdSyncerGatewayFull', change: { [gatewaySeries('connections')]: '950x180' } },
   { alert: 'EtcdSyncerGatewayProblem', change: { [gatewaySeries('problems')]: '1x180' } },
 ];

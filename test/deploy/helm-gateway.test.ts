@@ -126,6 +126,15 @@ test('the alerts use the job that Prometheus derives from the monitored Service'
     expect(new Set(expr.match(/{.*?}/g))).toEqual(new Set([`{job="${job}",namespace="standby"}`]));
 });
 
+test.each([
+  [2, /or absent\(up{[^}]*}\)$/],
+  [0, /or absent\(up{[^}]*}\)\s+and on \(\) /],
+])('with %i gateways, the alert for their absence is %s', (replicas, expr) => {
+  const { groups } = find(render(withGateway({ only: true, replicas })), 'PrometheusRule').spec;
+  expect(groups[0].rules[0].alert).toBe('EtcdSyncerGatewayDown');
+  expect(groups[0].rules[0].expr.trim()).toMatch(expr);
+});
+
 test('an upgrade with --reuse-values gets the defaults', () => {
   // Helm drops a default whose value is null.
   const missing = { replicas: null, memoryMiB: null, cpu: null, storageGiB: null };

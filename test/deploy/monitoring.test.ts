@@ -81,8 +81,8 @@ describe('alert rules', () => {
     },
   );
 
-  test('names are unique', () => {
-    expect(new Set(rules.map(({ alert }) => alert)).size).toBe(rules.length);
+  test('names are unique for each job', () => {
+    expect(new Set(rules.map(({ job, alert }) => `${job} ${alert}`)).size).toBe(rules.length);
   });
 
   test('each has a section in docs/runbooks.md with its meaning, diagnosis and remedy', () => {
@@ -96,7 +96,7 @@ describe('alert rules', () => {
       }
     }
     expect([...sections.keys()].filter(name => name.startsWith('EtcdSyncer'))).toHaveLength(
-      rules.length,
+      new Set(rules.map(({ alert }) => alert)).size,
     );
   });
 

@@ -23,6 +23,7 @@ const FUNCTIONS = new Set([
   'changes',
   'histogram_quantile',
   'increase',
+  'last_over_time',
   'max',
   'min',
   'min_over_time',

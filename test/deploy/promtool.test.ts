@@ -69,7 +69,7 @@ function runTests(tests: readonly unknown[]): string {
 }
 
 test('every alert has a case', () => {
-  expect(ALERT_CASES.map(({ alert }) => alert).toSorted()).toEqual(alerts.toSorted());
+  expect(new Set(ALERT_CASES.map(({ alert }) => alert))).toEqual(new Set(alerts));
 });
 
 test('promtool accepts the rules', () => {

@@ -406,11 +406,16 @@ groups:
   - name: etcd-syncer-gateway
     rules:
       - alert: EtcdSyncerGatewayDown
-        expr: up{job="etcd-syncer-gateway"} == 0 or etcd_syncer_gateway_ready{job="etcd-syncer-gateway"} == 0
+        # Gateways are optional, so their absence counts for a week after the last one was seen. Without the last line,
+        # it always counts. The Helm chart removes that line if it runs gateways.
+        expr: |
+          up{job="etcd-syncer-gateway"} == 0 or etcd_syncer_gateway_ready{job="etcd-syncer-gateway"} == 0
+          or absent(up{job="etcd-syncer-gateway"})
+          and on () last_over_time(up{job="etcd-syncer-gateway"}[7d])
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: The gateway {{ $labels.instance }} is down, or has no primary to forward to
+          summary: '{{ with $labels.instance }}The gateway {{ . }} is down, or has no primary to forward to{{ else }}All gateways are gone{{ end }}'
           runbook: docs/runbooks.md#etcdsyncergatewaydown
 
       - alert: EtcdSyncerGatewaysDisagree
@@ -440,3 +445,12 @@ groups:
         annotations:
           summary: Clients of the gateway {{ $labels.instance }} may not survive a failover
           runbook: docs/runbooks.md#etcdsyncergatewayproblem
+
+      - alert: EtcdSyncerCertificateEnds
+        # As for the service, lower the 30 days for certificates valid for less than 90.
+        expr: etcd_syncer_certificate_expiry_timestamp_seconds{job="etcd-syncer-gateway"} - time() < 30 * 24 * 3600
+        for: 6h
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate {{ $labels.file }} of the gateway {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+          runbook: docs/runbooks.md#etcdsyncercertificateends

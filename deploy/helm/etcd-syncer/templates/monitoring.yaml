@@ -56,6 +56,10 @@ spec:
         {{- $url := .annotations.runbook | replace "docs/" (printf "%s/" (trimSuffix "/" $.Values.monitoring.docsUrl)) }}
         {{- $_ := set .annotations "runbook_url" $url }}
         {{- end }}
+        {{- /* The chart knows that there should be gateways, also if Prometheus has never seen one. */}}
+        {{- if and (eq .alert "EtcdSyncerGatewayDown") (gt (int (include "gateway" $ | fromYaml).replicas) 0) }}
+        {{- $_ := set . "expr" (regexReplaceAll "(?m)^and on .*\n" .expr "") }}
+        {{- end }}
         {{- $_ := set . "expr" (replace (printf "job=%q" $group.name) $matchers .expr) }}
         - {{- toYaml . | nindent 10 }}
         {{- end }}
