@@ -60,7 +60,7 @@ function renderAnswer(id, { state, text, detail }) {
  * @param {import('../status/overview/types.ts').ClusterSide} side
  * @param {Overview['source']} cluster
  */
-function renderCluster(side, { role, note = '', cluster_id, members }) {
+function renderCluster(side, { role, configured_as = side, note = '', cluster_id, members }) {
   const id = `${side}-cluster`;
   const title = node('span', 'role', role === 'unknown' ? 'role unknown' : role);
   const isDown = members.length > 0 && members.every(({ state }) => state === 'down');
@@ -68,8 +68,13 @@ function renderCluster(side, { role, note = '', cluster_id, members }) {
   setChildren(id, [
     node('h3', '', title, node('span', 'note', isDown ? '' : note)),
     node('table', '', node('tbody', '', ...members.map(memberRow))),
-    node('p', 'sub', `${side}${cluster_id === undefined ? '' : `, cluster ${cluster_id}`}`),
+    node(
+      'p',
+      'sub',
+      `${configured_as}${cluster_id === undefined ? '' : `, cluster ${cluster_id}`}`,
+    ),
   ]);
+  byId(`${side}-title`).textContent = configured_as === 'source' ? 'Source' : 'Destination';
 }
 
 /** @param {import('../status/overview/types.ts').MemberOverview} member */

@@ -19,7 +19,7 @@ import type { SkipStatus } from './fields/skip-status.ts';
 import type { ServingSource, SourceSections, SourceStatus } from './fields/source-status.ts';
 import type { SwitchoverStatus } from './fields/switchover-status.ts';
 import type { Throughput } from './history.ts';
-import type { Overview } from './overview/types.ts';
+import type { ClusterSide, Overview } from './overview/types.ts';
 import type { Stall } from './progress/stall.ts';
 
 /*
@@ -325,4 +325,12 @@ export interface Status extends SourceSections {
 /** True while the cluster that is configured as the destination is the source. */
 export function isReversedIn(status: Pick<Status, 'direction' | 'switchover'>): boolean {
   return (status.direction ?? status.switchover)?.reversed === true;
+}
+
+/** Returns what the options and the gateways call the cluster that is now on this side of the replication. */
+export function configuredName(
+  side: ClusterSide,
+  status: Pick<Status, 'direction' | 'switchover'>,
+): ClusterSide {
+  return (side === 'source') === isReversedIn(status) ? 'destination' : 'source';
 }

@@ -29,6 +29,18 @@ describe.each(['mirror', 'replica'] as const)('in %s mode', mode => {
     expect(`${overview?.standby_data.text} ${overview?.standby_data.detail}`).toMatch(data);
   });
 
+  test.each(RECORDED_STATES)('"source" is the cluster that the options call so: %s', state => {
+    const status = statusIn(state);
+    const { source, destination } = status.overview!;
+    const isEast = source.name === EAST;
+    const [east, west] = isEast ? [source, destination] : [destination, source];
+    expect([east.configured_as, west.configured_as]).toEqual(['source', 'destination']);
+    const text = formatStatus(status, {}, true);
+    expect(text).toContain(`(source, cluster ${east.cluster_id})`);
+    expect(text).toContain(`(destination, cluster ${west.cluster_id})`);
+    expect(text).not.toMatch(new RegExp(`^source +cluster ${west.cluster_id}`, 'm'));
+  });
+
   test.each(RECORDED_STATES)('only a good verdict gives a good failover: %s', state => {
     const { verdict, overview } = statusIn(state);
     expect(overview?.failover.state === 'good').toBe(verdict?.state === 'good');

@@ -2,7 +2,7 @@ import type { ListedMember, MemberList } from '../fields/member-list.ts';
 import { OLD_SOURCE_STATES } from '../fields/old-source-status.ts';
 import { configurationIn, hasLearner, hasLostSource } from '../figures.ts';
 import { hasReturned, type Situation } from '../situation.ts';
-import type { Status } from '../status.ts';
+import { configuredName, type Status } from '../status.ts';
 import type { ClusterOverview, ClusterSide, MemberOverview } from './types.ts';
 
 /* Merges the polled member lists with what replication knows of the members, which is newer. Pure. */
@@ -35,17 +35,21 @@ export function describeClusters(
   const sourceMembers = membersOfSource(status, situation, source);
   const destinationMembers = membersOfDestination(status, destination);
   const isZooKeeper = configurationIn(status) === 'zookeeper';
+  const sourceAs = configuredName('source', status);
+  const destinationAs = configuredName('destination', status);
   return {
     source: {
       role: sourceRole,
-      name: `${isZooKeeper ? 'ZooKeeper at ' : ''}${nameOf(source, destination, sourceMembers) ?? 'the source'}`,
+      configured_as: sourceAs,
+      name: `${isZooKeeper ? 'ZooKeeper at ' : ''}${nameOf(source, destination, sourceMembers) ?? `the ${sourceAs}`}`,
       cluster_id: isZooKeeper ? undefined : source.cluster_id,
       note: noteOnSource(status, situation),
       members: sourceMembers,
     },
     destination: {
       role: destinationRole,
-      name: nameOf(destination, source, destinationMembers) ?? 'the destination',
+      configured_as: destinationAs,
+      name: nameOf(destination, source, destinationMembers) ?? `the ${destinationAs}`,
       cluster_id: destination.cluster_id,
       note: noteOnDestination(status, situation),
       members: destinationMembers,

@@ -5,7 +5,7 @@ import { findOldSourceProblem } from '../fields/old-source-status.ts';
 import { configurationIn, hasLostSource, isBacklogKnown, isLagKnown } from '../figures.ts';
 import { fallbackPaths } from '../paths.ts';
 import { askActive, hasReturned, isUndoing, type Situation, situationOf } from '../situation.ts';
-import type { Status } from '../status.ts';
+import { isReversedIn, type Status } from '../status.ts';
 import { LAG_WARNING_SECONDS } from '../verdict/conditions.ts';
 import { describeClusters, leadsStandby } from './clusters.ts';
 import { describeFailover } from './failover.ts';
@@ -99,12 +99,11 @@ function findPrimary(
         members.every(({ state }) => state === 'down');
       const isSilent = hasLostSource(status) && status.source_serving === undefined;
       const isLost = isDown || (status.phase !== 'standby' && isSilent);
-      const isReversed = status.direction?.reversed ?? status.switchover?.reversed;
       const detail = sentences(
         isLost && !isOutageInVerdict(status) && 'It is not responding.',
         isLost ? 'No failover has taken place.' : 'Clients should write there.',
         situation === 'rehearsing' && 'A rehearsal does not change that.',
-        isReversed && 'The roles are reversed: it was originally the standby.',
+        isReversedIn(status) && 'The roles are reversed: it was originally the standby.',
       );
       return { cluster: 'source', state: isLost ? 'bad' : 'good', text: source, detail };
     }

@@ -46,6 +46,11 @@ export interface ConditionOverview {
 
 export interface ClusterOverview {
   readonly role: 'primary' | 'standby' | 'old primary' | 'unknown';
+  /**
+   * What the options and the gateways call it. The fields `source` and `destination` instead follow the
+   * current direction. An older process omits it.
+   */
+  readonly configured_as?: ClusterSide;
   /** Its members' names if they tell it from the other cluster, otherwise an address. */
   readonly name: string;
   readonly cluster_id?: string | undefined;

@@ -78,10 +78,10 @@ export function formatClusters(
     return `  ${cells.filter(Boolean).join('  ')}`.trimEnd();
   };
   const formatCluster = (side: string, cluster: ClusterOverview): string[] => {
-    const { role, cluster_id } = cluster;
+    const { role, cluster_id, configured_as = side } = cluster;
     const note = isDown(cluster) ? undefined : cluster.note;
     const title = role === 'unknown' ? 'ROLE UNKNOWN' : role.toUpperCase();
-    const facts = `${note ? `${note}  ` : ''}(${side}${cluster_id ? `, cluster ${cluster_id}` : ''})`;
+    const facts = `${note ? `${note}  ` : ''}(${configured_as}${cluster_id ? `, cluster ${cluster_id}` : ''})`;
     return [`${paint(title, 'unknown', terminal)}  ${facts}`, ...cluster.members.map(formatMember)];
   };
   const [shaft, head, tone] = ARROWS[link.state];

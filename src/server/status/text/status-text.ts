@@ -27,7 +27,7 @@ import {
 } from '../figures.ts';
 import { describeConditions, describeVerdict } from '../overview/verdict.ts';
 import { fallbackPaths } from '../paths.ts';
-import type { CheckStatus, Status } from '../status.ts';
+import { type CheckStatus, configuredName, type Status } from '../status.ts';
 import { describeSnapshot } from '../verdict/verdict.ts';
 import {
   formatAnswers,
@@ -126,7 +126,7 @@ function detailRows(status: Status): readonly Row[] {
     ...positionRows(status),
     ...sourceRows(status),
     ['old primary', status.old_source && describeOldSource(status.old_source)],
-    ['destination', describeDestination(status)],
+    [configuredName('destination', status), describeDestination(status)],
     ...(replica?.members ?? []).map(
       ({ id, state, index, snapshot, non_voting }): Row => [
         `  ${id}`,
@@ -205,7 +205,11 @@ function sourceRows(status: Status): readonly Row[] {
   const peers = hasLearner(status)
     ? source.peers.map((peer): Row => [`  ${peer.id}`, describePeer(peer)])
     : [['  connection', describeConnection(status)] as const];
-  return [['source', describeSource(status)], ...peers, ['', describeSilence(status)[0]]];
+  return [
+    [configuredName('source', status), describeSource(status)],
+    ...peers,
+    ['', describeSilence(status)[0]],
+  ];
 }
 
 function describeDestination({ destination }: Status): string | undefined {
