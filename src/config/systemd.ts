@@ -2,10 +2,12 @@ import { existsSync } from 'node:fs';
 import { resolve } from 'node:path';
 import { environmentName, OPTIONS, type OptionName } from './options.ts';
 
-/* What the program knows about the packaged unit, deploy/systemd/etcd-syncer.service. */
+/* What the program knows about the packaged units in deploy/systemd. */
 
 export const PACKAGED_CONFIG = '/etc/etcd-syncer/config.yaml';
 export const DROP_IN_FOLDER = '/etc/systemd/system/etcd-syncer.service.d';
+export const GATEWAY_CONFIG = '/etc/etcd-syncer/gateway.yaml';
+export const GATEWAY_DATA_DIR = '/var/lib/etcd-syncer-gateway';
 
 /** True if this is the packaged unit's configuration file, on a host that runs systemd. */
 export function isServiceConfig(path: string | undefined): boolean {

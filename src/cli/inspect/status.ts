@@ -9,9 +9,11 @@ import {
   formatGatewayStatus,
   type GatewayStatus,
 } from '../../gateway/status.ts';
+import { isMissing } from '../../pair/find/access.ts';
 import { isGatewayDirectory } from '../../pair/find/gateway-directory.ts';
+import { fetchLocalGateway, noGatewayError } from '../../pair/find/gateways.ts';
 import { fetchOwnStatus } from '../../pair/own-status.ts';
-import { openSocket, type RunningSyncer } from '../../server/admin-client.ts';
+import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
 import { formatStatus, formatStatusLine } from '../../server/status/text/status-text.ts';
 import type { Terminal } from '../../server/status/text/text-layout.ts';
@@ -37,6 +39,7 @@ Examples:
 interface StatusFlags {
   readonly json?: boolean;
   readonly gateway?: boolean;
+  readonly httpListen?: string;
   readonly watch?: boolean;
   readonly verbose?: boolean;
   readonly exitCode?: boolean;
@@ -57,9 +60,7 @@ export function statusCommand(parent: Command): void {
       const config = configOf(options);
       using running = await findRunning(config);
       if (options.watch === true) return await watch(running, config, options);
-      const status = await fetchAny(running, config, options).catch(error =>
-        wantsGateway(config, options) ? Promise.reject(error) : explainSilence(error, config),
-      );
+      const status = await fetchAny(running, config, options);
       // A gateway suggests commands for the service's host, where these flags would be wrong.
       if ('gateway' in status) completeCommandsWith(text => text);
       printResult(options, status, () => `${formatAny(status, options)}\n`);
@@ -73,24 +74,29 @@ export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise
   return (await running.call({ path: '/status' })) as Status;
 }
 
-function wantsGateway({ httpUrl, dataDir }: Config, { gateway }: StatusFlags): boolean {
-  return gateway === true || (httpUrl === undefined && isGatewayDirectory(dataDir));
-}
-
+/** Shows the gateway instead of the service only where no service has run, so that it hides no outage. */
 async function fetchAny(
   running: RunningSyncer,
   config: Config,
   flags: StatusFlags,
 ): Promise<Status | GatewayStatus> {
-  const request = { path: '/status?fresh', acceptsGateway: true };
-  if (config.httpUrl !== undefined) return (await running.call(request)) as Status | GatewayStatus;
-  if (!wantsGateway(config, flags)) return await fetchOwnStatus(running, config);
-  const socket =
-    (await openSocket(config.dataDir.gateway)) ??
-    (await openSocket(config.dataDir.suggestedForGateway.gateway));
-  if (socket !== undefined) return (await socket.call(request)) as GatewayStatus;
-  const text = `no gateway is running with --data-dir=${config.dataDir}, or this user may not open that directory`;
-  throw new SyncerError('STATUS_UNREACHABLE', text);
+  const { httpUrl, dataDir } = config;
+  if (httpUrl === undefined && (flags.gateway === true || isGatewayDirectory(dataDir))) {
+    const gateway = await fetchLocalGateway(config, process.env);
+    if (gateway === undefined) throw noGatewayError(dataDir);
+    return gateway;
+  }
+  try {
+    if (httpUrl === undefined) return await fetchOwnStatus(running, config);
+    const request = { path: '/status?fresh', acceptsGateway: true };
+    return (await running.call(request)) as Status | GatewayStatus;
+  } catch (error) {
+    const isSilent = error instanceof SyncerError && error.code === 'STATUS_UNREACHABLE';
+    if (!isSilent || flags.gateway === true) throw error;
+    const mayMeanGateway = (httpUrl ?? flags.httpListen) === undefined && isMissing(dataDir.path);
+    const gateway = mayMeanGateway ? await fetchLocalGateway(config, process.env) : undefined;
+    return gateway ?? explainSilence(error, config);
+  }
 }
 
 function formatAny(status: Status | GatewayStatus, { verbose }: StatusFlags): string {
@@ -99,8 +105,7 @@ function formatAny(status: Status | GatewayStatus, { verbose }: StatusFlags): st
     : formatStatus(printableData(status), stdoutTerminal(), verbose);
 }
 
-function explainSilence(error: unknown, { config, mode }: Config): never {
-  if (!(error instanceof SyncerError && error.code === 'STATUS_UNREACHABLE')) throw error;
+function explainSilence(error: SyncerError, { config, mode }: Config): never {
   const effect = mode === 'replica' ? ' and a standby has no leader' : '';
   const start = config === undefined ? '' : `. To start it, run ${startCommand(config)}`;
   const text = `${error.message}. While no instance is running, nothing is replicated${effect}${start}`;

@@ -26,8 +26,7 @@ export function findCandidates(
   environment: NodeJS.ProcessEnv,
   packagedConfig: string,
 ): readonly Candidate[] {
-  const root = join(realPathOf(environment[SEARCH_ROOT_VARIABLE] || sep), sep);
-  const isInScope = (path: string): boolean => join(realPathOf(path), sep).startsWith(root);
+  const isInScope = searchScope(environment);
   const existing = (...paths: string[]): string[] => paths.filter(existsSync).filter(isInScope);
 
   const files = existing(resolve(LOCAL_CONFIG), packagedConfig).map(fileAt);
@@ -43,6 +42,12 @@ export function findCandidates(
     ...files,
   ];
   return all.length === 1 ? all : all.filter(candidate => !isUnusedExample(candidate));
+}
+
+/** Returns the test for the paths that a search may find. */
+export function searchScope(environment: NodeJS.ProcessEnv): (path: string) => boolean {
+  const root = join(realPathOf(environment[SEARCH_ROOT_VARIABLE] || sep), sep);
+  return path => join(realPathOf(path), sep).startsWith(root);
 }
 
 /** For a command that needs the file that `init` wrote, and cannot use a service's stored options. */
@@ -73,8 +78,12 @@ function directoryAt(
 }
 
 export function isUnusedExample({ options }: Candidate): boolean {
-  if (options === undefined || existsSync(options.dataDir.path)) return false;
-  return describeClusters(options) === EXAMPLE_CLUSTERS;
+  return options !== undefined && isExample(options);
+}
+
+/** True for the options of the packages' example, unless a service has run with them. */
+export function isExample(options: Config): boolean {
+  return !existsSync(options.dataDir.path) && describeClusters(options) === EXAMPLE_CLUSTERS;
 }
 
 /** The file may be another user's, and so may be a pipe, or of any size. */

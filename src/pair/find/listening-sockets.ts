@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { ADMIN_SOCKET } from '../../storage/data-dir/data-dir.ts';
+import { ADMIN_SOCKET, GATEWAY_SOCKET } from '../../storage/data-dir/data-dir.ts';
 import { LOCK_SOCKET } from '../../storage/log/lock.ts';
 import { isMissing, unlessAbsent } from './access.ts';
 
@@ -15,11 +15,20 @@ const ALIAS = /^\/proc\/self\/fd\/(\d+)$/;
  * its release do not matter.
  */
 export function foldersWithService(): readonly string[] {
+  return lockedFoldersWith(ADMIN_SOCKET);
+}
+
+/** Likewise returns the folder that each running gateway has in its data directory. */
+export function foldersWithGateway(): readonly string[] {
+  return lockedFoldersWith(GATEWAY_SOCKET);
+}
+
+function lockedFoldersWith(socketName: string): readonly string[] {
   const table = unlessAbsent(() => readFileSync('/proc/net/unix', 'utf8')) ?? '';
   const locked = foldersWith(LOCK_SOCKET, table);
   // HAProxy also has an admin.sock. A container on the host's network has paths of its own.
-  return foldersWith(ADMIN_SOCKET, table).filter(
-    folder => locked.includes(folder) && !isMissing(join(folder, ADMIN_SOCKET)),
+  return foldersWith(socketName, table).filter(
+    folder => locked.includes(folder) && !isMissing(join(folder, socketName)),
   );
 }
 

@@ -78,7 +78,7 @@ const NAMES = {
  */
 export const ADMIN_SOCKET = 'admin.sock';
 /** Commands find services by the name of their socket, and must not find a gateway. */
-const GATEWAY_SOCKET = 'gateway.sock';
+export const GATEWAY_SOCKET = 'gateway.sock';
 
 /** Likewise kept at the top of the directory, where it says which of its folders is in use. */
 const SWITCHOVER_RECORD = 'switchover.json';
