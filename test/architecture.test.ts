@@ -79,7 +79,7 @@ const MIRROR_FOLDERS = [
 /** These serve the learner. The server and mirror mode know sources only through mirror/source. */
 const LEARNER_ONLY = ['apply', 'raft', 'transport', 'learner'];
 const PURE =
-  /^(base\/model|etcd\/(wire|paging\/page-cursor)|raft|apply|mirror\/writer\/planner|replica\/core|gateway\/(route|identify|memory))\b/;
+  /^(base\/model|etcd\/(wire|paging\/page-cursor)|raft|apply|mirror\/writer\/planner|replica\/core|gateway\/(route|identify|memory|pairs))\b/;
 
 function textOf(file: string): string {
   return readFileSync(join(src, file), 'utf8');
@@ -186,10 +186,14 @@ test('every connection gets its addresses from the resolver', () => {
   const dialers = using(
     /import (?!type )(\w|\*|\{[^}]*\b(connect|createConnection|createSocket|request|get)\b)[^;']*from 'node:(net|tls|https?|http2|dgram)'/,
   );
-  // Name servers have no names, and the lock is a Unix socket.
+  // Name servers have no names, the probe starts TLS on an open socket, and the lock is a Unix socket.
   expect(
     dialers.filter(file => !importsOf(file, textOf(file)).includes('base/net/lookup.ts')),
-  ).toEqual(['base/net/dns-exchange.ts', 'storage/log/lock.ts']);
+  ).toEqual([
+    'base/net/dns-exchange.ts',
+    'gateway/forwarding/loop-probe.ts',
+    'storage/log/lock.ts',
+  ]);
 });
 
 test('every TLS client and server is configured by base/tls/tls-context.ts', () => {

@@ -93,10 +93,6 @@ export const METRICS = {
     ),
     etcd_syncer_peer_received_bytes_total: counter('Bytes received from the source.'),
     etcd_syncer_errors_total: counter('Errors, by error code.', 'code'),
-    etcd_syncer_certificate_expiry_timestamp_seconds: gauge(
-      'Unix time at which the certificate in a configured file expires. For a file with several CAs, the latest expiry.',
-      'file',
-    ),
     etcd_syncer_server_certificate_expiry_timestamp_seconds: gauge(
       "Unix time at which an etcd server's certificate expires. Checked once an hour.",
       'url',
@@ -133,6 +129,12 @@ export const METRICS = {
     etcd_syncer_promotion_leases: gauge(
       'Leases that are followed after a promotion, by outcome: waiting, alive, revoked, gone, unknown.',
       'outcome',
+    ),
+  }),
+  ...appliesTo([...APPLIES.always, 'gateway'], {
+    etcd_syncer_certificate_expiry_timestamp_seconds: gauge(
+      'Unix time at which the certificate in a configured file expires. For a file with several CAs, the latest expiry.',
+      'file',
     ),
   }),
   ...appliesTo(APPLIES.mirror, {

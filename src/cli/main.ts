@@ -25,8 +25,8 @@ const EXIT_USAGE = 2;
 const EXIT_FAILED = 3;
 /** How long a finished command waits for its connections to close. */
 const LINGER_MS = 3_000;
-/** Scripts switch clients when `promote` exits, and its connections to a lost site never close. */
-const PROMOTE_LINGER_MS = 50;
+/** Clients wait for `promote` and for a restarting gateway, whose connections to a lost site never close. */
+const URGENT_LINGER_MS = 50;
 
 /**
  * The minimum version in package.json, which only npm enforces. An older Node.js would fail when it
@@ -91,7 +91,7 @@ setInterval(
   () => {
     if (process.stdout.writableLength + process.stderr.writableLength === 0) process.exit();
   },
-  first === 'promote' ? PROMOTE_LINGER_MS : LINGER_MS,
+  first === 'promote' || first === 'gateway' ? URGENT_LINGER_MS : LINGER_MS,
 ).unref();
 
 /** Prints the error and returns the exit code. */

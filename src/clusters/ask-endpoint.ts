@@ -19,6 +19,8 @@ const MAX_WATCH_RESPONSE_BYTES = 64 * 1024;
 interface AskOptions extends EndpointSearch {
   readonly tls: TlsSource;
   readonly side: ClientSide;
+  /** One of the addresses of the endpoint's host. */
+  readonly address?: string;
 }
 
 interface Reply {
@@ -33,11 +35,11 @@ interface Reply {
 export async function askEndpoint(
   endpoint: string,
   options: AskOptions,
-): Promise<Answer & { readonly term: number }> {
+): Promise<Answer & { readonly memberId: bigint }> {
   using client = anonymousClient(endpoint, options);
   const { header, clientUrls = [] } = await orAborted(ask(client, options.side), options.signal);
-  const term = toNumber(header?.raft_term);
-  return { endpoint, clusterId: toId(header?.cluster_id), clientUrls, term };
+  const memberId = toId(header?.member_id);
+  return { endpoint, clusterId: toId(header?.cluster_id), clientUrls, memberId };
 }
 
 export interface MemberRevision {
@@ -63,10 +65,10 @@ export async function askRevision(
 
 function anonymousClient(
   endpoint: string,
-  { tls, side, requiresLeader, signal }: AskOptions,
+  { tls, side, address, requiresLeader, signal }: AskOptions,
 ): EtcdClient {
   signal.throwIfAborted();
-  const transport = { tls, sharesTls: true, usesHttp2: true, deadlineMs: DEADLINE_MS };
+  const transport = { tls, address, sharesTls: true, usesHttp2: true, deadlineMs: DEADLINE_MS };
   const client = new EtcdClient({ endpoints: [endpoint], side, ...ANONYMOUS, ...transport });
   client.requiresLeader = requiresLeader;
   return client;

@@ -4,7 +4,14 @@ import { EtcdClient } from '../etcd/client/etcd-client.ts';
 
 type MemberOptions = Pick<
   EtcdClientOptions,
-  'user' | 'password' | 'otherLogin' | 'side' | 'deadlineMs' | 'usesHttp2' | 'waitsForLeader'
+  | 'user'
+  | 'password'
+  | 'otherLogin'
+  | 'side'
+  | 'deadlineMs'
+  | 'usesHttp2'
+  | 'waitsForLeader'
+  | 'address'
 >;
 
 /**

@@ -1,20 +1,21 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { CertificateExpiry } from '../base/tls/certificate-expiry.ts';
 import { TlsSource } from '../base/tls/tls.ts';
 import { Condition } from '../base/util/condition.ts';
+import { orAborted } from '../base/util/or-aborted.ts';
 import { startRepeating } from '../base/util/pause.ts';
 import { clientFilesOf } from '../clusters/client-files.ts';
-import { otherSide, PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
+import { PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
 import type { Context } from '../config/context.ts';
 import { CertificateWatch } from './certificate-watch.ts';
 import type { Forwarder, Target } from './forwarding/forwarder.ts';
 import { isSameTarget } from './forwarding/targets.ts';
-import { type BySide, bySide, type Memory } from './memory.ts';
+import { type BySide, bySide, hasDecision, type Memory } from './memory.ts';
 import { ClusterReader } from './reading/cluster-reader.ts';
-import { LoopWatch } from './reading/loop-watch.ts';
 import { decideRoute, type Route } from './route.ts';
 import { addressOf, endpointsOf, loginFor, OPTION_PREFIX, refuseOwnAddress } from './settings.ts';
 import { type GatewayState, StateFile } from './state-file.ts';
-import { buildStatus, type GatewayStatus } from './status.ts';
+import { buildStatus, describeMemberAt, type GatewayStatus } from './status.ts';
 
 /** Every reading causes a decision. This is for those that only time changes. */
 const TICK_MS = 500;
@@ -22,7 +23,14 @@ const TICK_MS = 500;
 const SAVE_MS = 150;
 /** Spreads the logins and new watches of clients that move without an emergency. */
 const DRAIN_MS = 10_000;
-const STOP_MS = 2_000;
+const STARTING_TICK_MS = 25;
+
+interface Opened {
+  readonly file: StateFile;
+  readonly state: GatewayState;
+  readonly lockFailure: string | undefined;
+  readonly tls: BySide<TlsSource>;
+}
 
 /** The loop that reads both clusters, decides the route, stores it and applies it. */
 export class Gateway implements AsyncDisposable {
@@ -30,7 +38,7 @@ export class Gateway implements AsyncDisposable {
   readonly #forwarder: Forwarder;
   readonly #file: StateFile;
   readonly #readers: BySide<ClusterReader>;
-  readonly #loops: BySide<LoopWatch>;
+  readonly #lockFailure: string | undefined;
   readonly #certificates: CertificateWatch;
   readonly #changed = new Condition();
   #hasNews = false;
@@ -38,21 +46,30 @@ export class Gateway implements AsyncDisposable {
   #applied = '';
   #logged: readonly string[] = [];
 
-  /** The caller holds the lock of the gateway's folder. */
-  static async open(context: Context, forwarder: Forwarder): Promise<Gateway> {
+  /** @param lockFailure why the caller does not hold the lock of the gateway's folder */
+  static async open(
+    context: Context,
+    forwarder: Forwarder,
+    lockFailure?: string,
+  ): Promise<Gateway> {
     const { config, logger } = context;
     const file = new StateFile(config.dataDir.gateway.path, endpointsOf(config));
     const state = await file.load();
     const sourceFiles = config.source === 'zookeeper' ? {} : clientFilesOf('source', config);
     const source = await TlsSource.open(sourceFiles, logger);
     const destination = await TlsSource.open(clientFilesOf('dest', config), logger);
-    return new Gateway(context, forwarder, { file, state, tls: { source, destination } });
+    return new Gateway(context, forwarder, {
+      file,
+      state,
+      lockFailure,
+      tls: { source, destination },
+    });
   }
 
   private constructor(
     context: Context,
     forwarder: Forwarder,
-    { file, state, tls }: { file: StateFile; state: GatewayState; tls: BySide<TlsSource> },
+    { file, state, lockFailure, tls }: Opened,
   ) {
     const { config, logger } = context;
     this.#context = context;
@@ -60,7 +77,7 @@ export class Gateway implements AsyncDisposable {
     this.#file = file;
     this.#certificates = new CertificateWatch(addressOf(config.listenAddr).host);
     this.#route = suspended(state.memory, 'it is starting');
-    this.#loops = bySide(side => new LoopWatch(endpointsOf(config)[side], tls[side], logger));
+    this.#lockFailure = lockFailure;
     this.#readers = bySide(
       side =>
         new ClusterReader({
@@ -68,11 +85,13 @@ export class Gateway implements AsyncDisposable {
           tls: tls[side],
           endpoints: endpointsOf(config)[side],
           discovered: state.discovered[side],
+          known: state.known[side],
           checkpointPrefix: config.checkpointPrefix,
+          // With a key filter, the configuration names one of several pairs.
+          readsNested: config.prefix.length + config.excludePrefix.length === 0,
           login: () => loginFor(OPTION_PREFIX[side], context),
-          checkUrl: url => refuseOwnAddress(url, config.listenAddr),
-          leadsToGateway: url => this.#loops[side].leadsToGateway(url),
-          isFollowed: id => this.#readers[otherSide(side)].isStandbyOf(id),
+          checkAddress: (url, address) => refuseOwnAddress(url, address, config.listenAddr),
+          logger,
           route: () => this.#route,
           onChange: () => {
             this.#hasNews = true;
@@ -82,19 +101,22 @@ export class Gateway implements AsyncDisposable {
     );
   }
 
-  /** Follows the primary until the signal is aborted, and then closes the connections gradually. */
+  /** Follows the primary until the signal is aborted. */
   async run(signal: AbortSignal): Promise<void> {
     // The cluster that responds first may be a primary that was replaced while the gateway was down.
-    while (!signal.aborted && PAIR_SIDES.some(side => this.#readers[side].isStarting))
-      await this.#waitForNews();
-    await using _comparing = startRepeating(() => this.#compareCertificates(), TICK_MS);
+    const isStarting = (side: PairSide): boolean =>
+      this.#readers[side].isStarting(hasDecision(this.#route.memory));
+    while (!signal.aborted && PAIR_SIDES.some(isStarting))
+      await this.#waitForNews(signal, STARTING_TICK_MS);
+    await using _checking = startRepeating(stopped => this.#checkCertificates(stopped), TICK_MS);
     while (!signal.aborted) {
       await this.#update();
-      await this.#waitForNews();
+      await this.#waitForNews(signal, TICK_MS);
     }
-    this.#route = suspended(this.#route.memory, 'it is stopping');
-    this.#forwarder.setTargets([]);
-    if (this.#forwarder.drain(() => true, STOP_MS) > 0) await sleep(STOP_MS);
+  }
+
+  get expiries(): readonly CertificateExpiry[] {
+    return this.#certificates.expiries;
   }
 
   get isReady(): boolean {
@@ -107,27 +129,32 @@ export class Gateway implements AsyncDisposable {
       route: this.#route,
       members: bySide(side => this.#readers[side].status),
       stats: this.#forwarder.stats(),
-      problems: [this.#file.problem, ...this.#certificates.problems],
+      rejections: bySide(side => this.#readers[side].rejection),
+      faults: [this.#file.problem ?? this.#lockFailure, ...this.#certificates.faults],
+      problems: this.#certificates.problems,
     });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    const parts = PAIR_SIDES.flatMap(side => [this.#loops[side], this.#readers[side]]);
-    await Promise.all(parts.map(part => part[Symbol.asyncDispose]()));
+    await Promise.all(PAIR_SIDES.map(side => this.#readers[side][Symbol.asyncDispose]()));
   }
 
-  async #waitForNews(): Promise<void> {
-    await this.#changed.until(() => this.#hasNews, { timeoutMs: TICK_MS });
+  async #waitForNews(signal: AbortSignal, timeoutMs: number): Promise<void> {
+    await unlessAborted(
+      this.#changed.until(() => this.#hasNews, { timeoutMs }),
+      signal,
+    );
     this.#hasNews = false;
   }
 
-  #compareCertificates(): Promise<void> {
+  async #checkCertificates(signal: AbortSignal): Promise<void> {
     const clusters = PAIR_SIDES.map(side => ({
-      endpoints: this.#readers[side].status.map(({ url }) => url),
+      endpoints: [...new Set(this.#readers[side].status.map(({ url }) => url))],
       files: clientFilesOf(OPTION_PREFIX[side], this.#context.config),
     }));
     // A ZooKeeper source has no members here.
-    return this.#certificates.update(clusters.filter(({ endpoints }) => endpoints.length > 0));
+    const withMembers = clusters.filter(({ endpoints }) => endpoints.length > 0);
+    await unlessAborted(this.#certificates.update(withMembers), signal);
   }
 
   async #update(): Promise<void> {
@@ -135,9 +162,11 @@ export class Gateway implements AsyncDisposable {
     await Promise.all(PAIR_SIDES.map(side => readers[side].update()));
     const readings = bySide(side => readers[side].view);
     const hasSource = this.#context.config.source !== 'zookeeper';
-    const route = decideRoute(this.#route.memory, readings, hasSource);
+    const isReachable = bySide(side => readers[side].isReachable);
+    const route = decideRoute(this.#route.memory, readings, { hasSource, isReachable });
     const discovered = bySide(side => readers[side].discovered);
-    const saving = this.#file.save({ memory: route.memory, discovered });
+    const known = bySide(side => readers[side].knownOf(route.memory.ids[side]));
+    const saving = this.#file.save({ memory: route.memory, discovered, known });
     if (saving !== undefined && route.serving !== this.#route.serving) {
       this.#apply({ ...route, serving: undefined });
       await Promise.race([saving, sleep(SAVE_MS)]);
@@ -154,14 +183,12 @@ export class Gateway implements AsyncDisposable {
     if (plan === this.#applied) return;
     this.#applied = plan;
     const forwarder = this.#forwarder;
-    const targetsAt = (urls: readonly string[]): Target[] =>
-      serving ? urls.map(url => ({ cluster: serving, ...addressOf(url) })) : [];
-    const matching = (action: 'close' | 'drain', members: Target[]) => (target: Target) =>
+    const matching = (action: 'close' | 'drain', members: readonly Target[]) => (target: Target) =>
       connections[target.cluster as PairSide] === action ||
       members.some(member => isSameTarget(member, target));
-    forwarder.setTargets(targetsAt(inUse));
-    const closed = forwarder.disconnect(matching('close', targetsAt(failed)));
-    const draining = forwarder.drain(matching('drain', targetsAt(spare)), DRAIN_MS);
+    forwarder.setTargets(inUse);
+    const closed = forwarder.disconnect(matching('close', failed));
+    const draining = forwarder.drain(matching('drain', spare), DRAIN_MS);
     if (closed + draining > 0) this.#context.logger.info({ closed, draining }, 'moving clients');
   }
 
@@ -169,7 +196,10 @@ export class Gateway implements AsyncDisposable {
     const { logger } = this.#context;
     const { verdict, gateway, primary_record } = this.status();
     const isNew = (text: string): boolean => !this.#logged.includes(text);
-    const members = PAIR_SIDES.flatMap(side => gateway.clusters[side].members);
+    const members = PAIR_SIDES.flatMap(side => gateway.clusters[side].members).map(member => ({
+      url: describeMemberAt(member),
+      error: member.error,
+    }));
     const failing = members.filter(({ error }) => error !== undefined);
     for (const { url, error: reason } of failing)
       if (isNew(url)) logger.warn({ url, reason }, 'could not read a member');
@@ -184,4 +214,11 @@ export class Gateway implements AsyncDisposable {
 
 function suspended(memory: Memory, reason: string): Route {
   return { memory, serving: undefined, connections: bySide(() => 'keep'), problems: [reason] };
+}
+
+/** Nothing that is in flight may delay the exit. */
+async function unlessAborted(work: Promise<unknown>, signal: AbortSignal): Promise<void> {
+  await orAborted(work, signal).catch((error: unknown) => {
+    if (!signal.aborted) throw error;
+  });
 }

@@ -5,11 +5,11 @@ import {
   PAIR_SIDES,
   type PairSide,
   type PairView,
-  standbyState,
   unseen,
   withoutSwitchedSource,
 } from '../clusters/primary/decide.ts';
 import { type BySide, bySide, type Memory } from './memory.ts';
+import { followerIn } from './pairs.ts';
 
 /* Decides whether the clusters that respond are those of the pair. Pure. */
 
@@ -58,7 +58,7 @@ export function expectedId({ ids, claim }: Memory, side: PairSide): bigint | und
 function adoptReplicating(memory: Memory, pair: PairView, keepsOne: boolean): Memory | undefined {
   const { claim } = memory;
   const ids = bySide(side => pair[side].clusterId);
-  const follower = PAIR_SIDES.find(side => standbyState(pair, side) !== undefined);
+  const follower = followerIn(pair);
   if (follower === undefined) return undefined;
   const [primary, standby] = [ids[otherSide(follower)], ids[follower]];
   if (primary === undefined || standby === undefined) return undefined;

@@ -12,6 +12,8 @@ export interface Memory {
   readonly hasServed?: boolean | undefined;
   /** True if the supposed primary was last seen in a rehearsal, whose tests may delete its mark. */
   readonly isRehearsing?: boolean | undefined;
+  /** True if the supposed primary was a standby when it was last read. It is then not served unread. */
+  readonly wasStandby?: boolean | undefined;
   /** Stands until both clusters agree, or a record has a higher epoch. */
   readonly conflict?: { readonly text: string; readonly epoch: number } | undefined;
 }
@@ -20,4 +22,9 @@ export const NO_MEMORY: Memory = { ids: { source: undefined, destination: undefi
 
 export function bySide<T>(of: (side: PairSide) => T): BySide<T> {
   return { source: of('source'), destination: of('destination') };
+}
+
+/** True if the gateway has a last known primary. */
+export function hasDecision({ claim, hasServed }: Memory): boolean {
+  return claim !== undefined || hasServed === true;
 }

@@ -1,9 +1,19 @@
 import type { Metrics } from '../base/metrics.ts';
+import type { CertificateExpiry } from '../base/tls/certificate-expiry.ts';
 import { PAIR_SIDES } from '../clusters/primary/decide.ts';
 import type { ForwarderStats } from './forwarding/forwarder.ts';
 import type { GatewayStatus } from './status.ts';
 
-export function setMetrics(metrics: Metrics, status: GatewayStatus, stats: ForwarderStats): void {
+export function setMetrics(
+  metrics: Metrics,
+  status: GatewayStatus,
+  stats: ForwarderStats,
+  expiries: readonly CertificateExpiry[],
+): void {
+  metrics.replace(
+    'etcd_syncer_certificate_expiry_timestamp_seconds',
+    expiries.map(({ location, expiresAtMs }) => [{ file: location }, expiresAtMs / 1_000]),
+  );
   const { serving, clusters, problems } = status.gateway;
   metrics.set('etcd_syncer_gateway_ready', Number(serving !== undefined));
   metrics.set('etcd_syncer_gateway_epoch', status.primary_record?.epoch);

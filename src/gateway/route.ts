@@ -10,7 +10,8 @@ import {
 } from '../clusters/primary/decide.ts';
 import { confirmationCommand, describeClosed } from '../clusters/primary/record.ts';
 import { expectedId, identify, type Readings } from './identify.ts';
-import { type BySide, bySide, type Memory } from './memory.ts';
+import { type BySide, bySide, hasDecision, type Memory } from './memory.ts';
+import { isPaired, selectPairs, withoutCopiers } from './pairs.ts';
 
 /* Decides where clients go. Pure. */
 
@@ -32,25 +33,45 @@ const STANDBY_STATES = {
 } as const;
 const SWAPPED = ': check that --source-endpoints and --dest-endpoints are not swapped';
 
-/** @param hasSource false for ZooKeeper, which has no record, and cannot serve etcd's clients */
-export function decideRoute(before: Memory, readings: Readings, hasSource = true): Route {
+const UNPAIRED =
+  "neither cluster is the other's standby, and no primary record names them, so the gateway would not see a failover: check that the endpoints and --checkpoint-prefix are those of the service, and that it replicates";
+
+interface Circumstances {
+  /** False for ZooKeeper, which has no record, and cannot serve etcd's clients. */
+  readonly hasSource?: boolean;
+  /** True for a remembered cluster that has members for clients, whether or not it can be read. */
+  readonly isReachable?: BySide<boolean>;
+}
+
+export function decideRoute(
+  before: Memory,
+  readings: Readings,
+  { hasSource = true, isReachable }: Circumstances = {},
+): Route {
   const known = identify(before, readings);
   const own = bySide(side =>
     readings[side]?.clusterId === known.ids[side] ? readings[side] : undefined,
   );
-  const pair = bySide(side => own[side] ?? unseen(known.ids[side]));
+  const seen = bySide(side => own[side] ?? unseen(known.ids[side]));
+  const current = known.claim?.primary ?? 'source';
+  const { pair, disagreement } = selectPairs(hasSource ? withoutCopiers(seen) : seen, current);
   const isComplete = own.destination !== undefined && (own.source !== undefined || !hasSource);
   const memory = learn(known, pair, isComplete);
-  const { claim, conflict } = memory;
+  const { claim } = memory;
+  const conflict = memory.conflict?.text ?? disagreement;
   const primary = claim?.primary ?? 'source';
   const state = standbyStateOf(pair, primary) ?? (memory.isRehearsing ? 'rehearsing' : undefined);
   const isClosed = claim?.record.isOpen === false;
-  const isDecided = conflict === undefined || claim !== undefined || memory.hasServed === true;
-  const isServed = isDecided && !isClosed && state === undefined && own[primary] !== undefined;
+  const isDecided = conflict === undefined || hasDecision(memory);
+  const wasStandby = own[primary] ? state !== undefined : memory.wasStandby === true;
+  // A rejected login or certificate is silence, and silence changes nothing.
+  const isLastKnown = isReachable?.[primary] === true && hasDecision(memory) && !wasStandby;
+  const isPresent = own[primary] !== undefined || isLastKnown;
+  const isServed = isDecided && !isClosed && state === undefined && isPresent;
 
   const conflictText =
     conflict &&
-    `${conflict.text}, so no client is moved: name the primary with \`etcd-syncer promote --confirm-primary=CLUSTER_ID\` on the service's host`;
+    `${conflict}, so no client is moved: name the primary with \`etcd-syncer promote --confirm-primary=CLUSTER_ID\` on the service's host`;
   const problems = [
     !isDecided && conflictText,
     isClosed && describeClosed(claim.record),
@@ -58,6 +79,7 @@ export function decideRoute(before: Memory, readings: Readings, hasSource = true
       `the ${primary} ${STANDBY_STATES[state]}, and no other primary is known${claim === undefined && looksSwapped(own) ? SWAPPED : ''}`,
     isDecided &&
       readings[primary] === undefined &&
+      !isLastKnown &&
       (hasSource || primary === 'destination'
         ? `no member of the primary (${primary}) can be read`
         : 'the primary is ZooKeeper, and the standby has not been promoted'),
@@ -65,12 +87,14 @@ export function decideRoute(before: Memory, readings: Readings, hasSource = true
       side => own[side] === undefined && describeStranger(memory, readings, side),
     ),
     isDecided && conflictText,
+    isComplete && conflict === undefined && !isPaired(pair) && UNPAIRED,
   ];
   return {
     memory: {
       ...memory,
       hasServed: claim === undefined && (isServed || memory.hasServed === true),
       isRehearsing: state === 'rehearsing',
+      wasStandby,
     },
     serving: isServed ? primary : undefined,
     connections: bySide(side => {

@@ -1,4 +1,4 @@
-import { errorText, SyncerError } from '../base/errors/errors.ts';
+import { errorText, SyncerError, toSyncerError } from '../base/errors/errors.ts';
 import { Metrics } from '../base/metrics.ts';
 import { resolver } from '../base/net/lookup.ts';
 import type { Context } from '../config/context.ts';
@@ -17,7 +17,10 @@ export async function serveGateway(context: Context, signal: AbortSignal): Promi
   const { listenAddr, metricsAddr, maxConnections } = config;
   validateSettings(context);
   const folder = config.dataDir.gateway;
-  await using _lock = await folder.lock();
+  // Clients need the gateway even if its disk has become read-only.
+  const lock = await folder.lock().catch(unlessUnwritable);
+  await using _lock = typeof lock === 'string' ? undefined : lock;
+  const lockFailure = typeof lock === 'string' ? lock : undefined;
   const withoutFile = (error: unknown): undefined => void logger.warn(errorText(error));
   resolver.restoreFrom(() => folder.addresses.read().catch(withoutFile));
   const hosts = (): readonly string[] =>
@@ -25,9 +28,9 @@ export async function serveGateway(context: Context, signal: AbortSignal): Promi
   await using _names = await watchNames({ resolver, file: folder.addresses, hosts, logger });
 
   const forwarder = new Forwarder({ maxConnections, logger });
-  await using gateway = await Gateway.open(context, forwarder);
+  await using gateway = await Gateway.open(context, forwarder, lockFailure);
   const metrics = new Metrics('gateway');
-  metrics.collect(() => setMetrics(metrics, gateway.status(), forwarder.stats()));
+  metrics.collect(() => setMetrics(metrics, gateway.status(), forwarder.stats(), gateway.expiries));
   const http = new HttpServer({ listen: metricsAddr ?? '', tls: {}, tokenFile: undefined }, logger);
   http.add(
     ...healthRoutes(metrics, {
@@ -39,7 +42,9 @@ export async function serveGateway(context: Context, signal: AbortSignal): Promi
   try {
     const port = await forwarder.listen(addressOf(listenAddr)).catch(unusable('--listen-addr'));
     if (metricsAddr !== undefined) await http.listen().catch(unusable('--metrics-addr'));
-    await using _socket = await http.listenOnAdminSocket(folder);
+    await using _socket = lockFailure
+      ? undefined
+      : await http.listenOnAdminSocket(folder).catch(withoutFile);
     logger.info({ host: addressOf(listenAddr).host, port }, 'listening for clients');
     await gateway.run(signal);
   } finally {
@@ -47,6 +52,13 @@ export async function serveGateway(context: Context, signal: AbortSignal): Promi
     await http.close();
     metrics.close();
   }
+}
+
+/** Returns the problem for the status. */
+function unlessUnwritable(error: unknown): string {
+  const { code, message } = toSyncerError(error);
+  if (code !== 'DATA_DIR') throw error;
+  return `its data directory could not be written at the start (${message}): repair it, and restart the gateway`;
 }
 
 function unusable(flag: string): (cause: unknown) => never {

@@ -62,15 +62,17 @@ export function addressOf(endpoint: string): { readonly host: string; readonly p
   return { host, port: Number(port || (protocol === 'https:' ? 443 : 80)) };
 }
 
-/** Throws CONFIG_INVALID if the gateway would forward to itself at this URL. */
-export async function refuseOwnAddress(url: string, listenAddr: string): Promise<void> {
-  const [endpoint, own] = [addressOf(url), addressOf(listenAddr)];
-  if (endpoint.port !== own.port) return;
-  // A name that cannot be resolved is reported when it is dialed.
-  const addresses = await resolver.resolve(endpoint.host).catch(() => []);
+/** Throws CONFIG_INVALID if the gateway would forward to itself at this address of the URL. */
+export async function refuseOwnAddress(
+  url: string,
+  address: string,
+  listenAddr: string,
+): Promise<void> {
+  const own = addressOf(listenAddr);
+  if (addressOf(url).port !== own.port) return;
   const isWildcard = ['0.0.0.0', '::'].includes(own.host);
   const bound = isWildcard ? localAddresses() : await resolver.resolve(own.host);
-  if (!addresses.some(each => bound.includes(each) || (isWildcard && LOOPBACK.test(each)))) return;
+  if (!(bound.includes(address) || (isWildcard && LOOPBACK.test(address)))) return;
   const text = `${url} is this gateway's --listen-addr: list the cluster's members instead`;
   throw new SyncerError('CONFIG_INVALID', text);
 }

@@ -6,14 +6,24 @@ import { otherSide, PAIR_SIDES, type PairSide } from '../clusters/primary/decide
 import { decodePrimaryRecord, encodePrimaryRecord } from '../clusters/primary/record.ts';
 import { AtomicFile, TEXT_FORMAT } from '../storage/data-dir/atomic-file.ts';
 import { type BySide, bySide, type Memory, NO_MEMORY } from './memory.ts';
+import type { Identity } from './reading/member-api.ts';
 
 const FORMAT = 1;
 const RETRY_MS = 1_000;
+/** An unchanged state is written again this often, so that a failing disk shows before a failover. */
+const REWRITE_MS = 15_000;
 
+const MEMBER = z.object({
+  url: z.url(),
+  address: z.string(),
+  id: HEX_ID,
+  protocol: z.enum(['grpc', 'json']),
+});
 const CLUSTER = z.object({
   id: HEX_ID.optional(),
   endpoints: z.array(z.string()),
   discovered: z.array(z.url()),
+  members: z.array(MEMBER).default([]),
 });
 const RECORD = z
   .looseObject({})
@@ -26,23 +36,37 @@ const STORED = z.object({
   claim: z.object({ primary: z.enum(PAIR_SIDES), record: RECORD }).optional(),
   served: z.boolean().optional(),
   rehearsing: z.boolean().optional(),
+  was_standby: z.boolean().optional(),
   conflict: z.object({ text: z.string(), epoch: NATURAL }).optional(),
 });
 const NEWER = z.object({ format: z.int().gt(FORMAT) });
+
+/** An address at which a member of the cluster has identified itself. */
+export interface KnownMember {
+  readonly url: string;
+  readonly address: string;
+  readonly identity: Identity;
+}
 
 export interface GatewayState {
   readonly memory: Memory;
   /** The client URLs of members that the configured endpoints lack. */
   readonly discovered: BySide<readonly string[]>;
+  /** A member that rejects the gateway's certificate cannot be identified again. */
+  readonly known: BySide<readonly KnownMember[]>;
 }
 
-const EMPTY: GatewayState = { memory: NO_MEMORY, discovered: bySide(() => []) };
+const EMPTY: GatewayState = {
+  memory: NO_MEMORY,
+  discovered: bySide(() => []),
+  known: bySide(() => []),
+};
 
 /** Keeps the gateway's state across a restart. */
 export class StateFile {
   readonly #file: AtomicFile<string>;
   readonly #endpoints: BySide<readonly string[]>;
-  #written: string | undefined;
+  #written: { readonly text: string; readonly atMs: number } | undefined;
   #isWriting = false;
   #failure: { readonly reason: string; readonly retryMs: number } | undefined;
 
@@ -75,7 +99,9 @@ export class StateFile {
   save(state: GatewayState): Promise<void> | undefined {
     if (this.#isWriting || performance.now() < (this.#failure?.retryMs ?? 0)) return undefined;
     const text = this.#print(state);
-    return text === this.#written ? undefined : this.#write(text);
+    const isCurrent =
+      this.#written?.text === text && performance.now() - this.#written.atMs < REWRITE_MS;
+    return isCurrent ? undefined : this.#write(text);
   }
 
   async #write(text: string): Promise<void> {
@@ -83,7 +109,7 @@ export class StateFile {
     this.#written = undefined;
     try {
       await this.#file.write(text);
-      this.#written = text;
+      this.#written = { text, atMs: performance.now() };
       this.#failure = undefined;
     } catch (error) {
       this.#failure = { reason: errorText(error), retryMs: performance.now() + RETRY_MS };
@@ -100,27 +126,41 @@ export class StateFile {
       side => overlaps(side, otherSide(side)) && !overlaps(side, side),
     );
     const map = (side: PairSide): PairSide => (isSwapped ? otherSide(side) : side);
-    const { claim, served, rehearsing, conflict } = stored;
+    const { claim, served, rehearsing, was_standby, conflict } = stored;
+    const knownAt = ({ id: clusterId, members }: z.output<typeof CLUSTER>): KnownMember[] =>
+      members.flatMap(({ url, address, id: memberId, protocol }) =>
+        clusterId === undefined
+          ? []
+          : { url, address, identity: { clusterId, memberId, protocol } },
+      );
     return {
       memory: {
         ids: bySide(side => stored[map(side)].id),
         claim: claim && { ...claim, primary: map(claim.primary) },
         hasServed: served && !isSwapped,
         isRehearsing: rehearsing && (claim !== undefined || !isSwapped),
+        wasStandby: was_standby,
         conflict,
       },
       discovered: bySide(side => (overlaps(side, map(side)) ? stored[map(side)].discovered : [])),
+      known: bySide(side => knownAt(stored[map(side)])),
     };
   }
 
-  #print({ memory, discovered }: GatewayState): string {
-    const { ids, claim, hasServed, isRehearsing, conflict } = memory;
+  #print({ memory, discovered, known }: GatewayState): string {
+    const { ids, claim, hasServed, isRehearsing, wasStandby, conflict } = memory;
     const stored = {
       format: FORMAT,
       ...bySide(side => ({
         id: ids[side]?.toString(16),
         endpoints: this.#endpoints[side],
         discovered: discovered[side],
+        members: known[side].map(({ url, address, identity: { memberId, protocol } }) => ({
+          url,
+          address,
+          id: memberId.toString(16),
+          protocol,
+        })),
       })),
       claim: claim && {
         primary: claim.primary,
@@ -128,6 +168,7 @@ export class StateFile {
       },
       served: hasServed,
       rehearsing: isRehearsing,
+      was_standby: wasStandby,
       conflict,
     };
     return `${JSON.stringify(stored, null, 2)}\n`;

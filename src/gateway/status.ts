@@ -1,3 +1,4 @@
+import type { SyncerError } from '../base/errors/errors.ts';
 import { PAIR_SIDES, type PairSide } from '../clusters/primary/decide.ts';
 import { describePrimary, type PrimaryStatus } from '../server/status/fields/primary-status.ts';
 import {
@@ -9,17 +10,22 @@ import {
 } from '../server/status/text/text-layout.ts';
 import type { ForwarderStats } from './forwarding/forwarder.ts';
 import { type BySide, bySide, type Memory } from './memory.ts';
+import { isTlsFailure } from './reading/member-api.ts';
 import type { Route } from './route.ts';
 
 /* A gateway's /status, and its text. Pure. */
 
 export interface MemberStatus {
   readonly url: string;
+  /** Present if the URL has a name, each of whose addresses is listed. */
+  readonly address?: string | undefined;
   readonly healthy: boolean;
   /** False also for a healthy member's spare path. */
   readonly in_use: boolean;
   /** True if the URL comes from the member list. */
   readonly discovered: boolean;
+  /** Present if another cluster responds there. */
+  readonly foreign?: true | undefined;
   readonly error?: string | undefined;
 }
 
@@ -46,8 +52,12 @@ interface Facts {
   readonly route: Route;
   readonly members: BySide<readonly MemberStatus[]>;
   readonly stats: ForwarderStats;
-  /** Those that the other facts do not show. */
-  readonly problems: readonly (string | undefined)[];
+  /** Why a cluster cannot be read, if the gateway's login or certificate is the cause. */
+  readonly rejections: BySide<SyncerError | undefined>;
+  /** Other trouble of the gateway itself, with which it may miss a failover. */
+  readonly faults: readonly (string | undefined)[];
+  /** Warnings that the other facts do not show. */
+  readonly problems: readonly string[];
 }
 
 export function buildStatus(facts: Facts): GatewayStatus {
@@ -58,25 +68,40 @@ export function buildStatus(facts: Facts): GatewayStatus {
     cluster_id: memory.ids[side]?.toString(16),
     members: members[side],
   }));
-  const problems = [
-    ...route.problems,
-    ...PAIR_SIDES.map(side => describeUnread(side, members[side], route)),
-    open >= limit ? `all ${limit} connections are in use: raise --max-connections` : undefined,
+  const faults = [
+    ...PAIR_SIDES.map(side => describeRejection(side, facts)),
+    ...facts.faults,
+  ].filter(fault => fault !== undefined);
+  const warnings = [
+    ...PAIR_SIDES.map(
+      side => !facts.rejections[side] && describeUnread(side, members[side], route),
+    ),
+    open >= limit && `all ${limit} connections are in use: raise --max-connections`,
     ...facts.problems,
-  ].filter(problem => problem !== undefined);
-  const verdict: GatewayStatus['verdict'] =
-    serving === undefined
-      ? { state: 'bad', text: `The gateway is not forwarding: ${problems[0]}.` }
-      : {
-          state: problems.length > 0 ? 'warning' : 'good',
-          text: `The gateway forwards to the primary (${serving}, cluster ${clusters[serving].cluster_id}).`,
-        };
+  ].filter(problem => typeof problem === 'string');
+  const problems = [...route.problems, ...faults, ...warnings];
+  const forwards = `The gateway forwards to the primary (${serving}, cluster ${serving && clusters[serving].cluster_id})`;
+  let verdict: GatewayStatus['verdict'];
+  if (serving === undefined)
+    verdict = { state: 'bad', text: `The gateway is not forwarding: ${problems[0]}.` };
+  else if (faults.length > 0)
+    verdict = { state: 'bad', text: `${forwards}, but it may miss a failover.` };
+  else verdict = { state: problems.length > 0 ? 'warning' : 'good', text: `${forwards}.` };
   const connections = { open, waiting, limit, rejected, expired };
   return {
     verdict,
     gateway: { listen_addr: facts.listenAddr, serving, problems, connections, clusters },
     primary_record: recordOf(memory),
   };
+}
+
+function describeRejection(side: PairSide, { rejections, route }: Facts): string | undefined {
+  const error = rejections[side];
+  if (error === undefined) return undefined;
+  const cause = isTlsFailure(error)
+    ? 'the TLS settings do not work'
+    : "the gateway's login is rejected";
+  return `${nameOf(side, route.memory)} cannot be read, because ${cause} (${error.code})`;
 }
 
 function describeUnread(
@@ -90,8 +115,15 @@ function describeUnread(
     return `${name} cannot be read, so a change of the primary may go unnoticed`;
   if (isUnread && members.some(isLeaderless) && side !== (memory.claim?.primary ?? 'source'))
     return `${name} has no leader, which is normal for a replica's standby that has lost its primary: it can still be promoted`;
-  const failed = members.filter(each => each.error && !each.discovered).map(({ url }) => url);
-  return failed.length > 0 ? `${name} cannot be read at ${failed.join(', ')}` : undefined;
+  // A name often has an address that nothing listens on, such as one for IPv6.
+  const works = (url: string): boolean =>
+    members.some(each => each.url === url && each.in_use && !each.error);
+  const failed = members.filter(
+    each => each.error && !each.discovered && (each.foreign || !works(each.url)),
+  );
+  return failed.length > 0
+    ? `${name} cannot be read at ${failed.map(describeMemberAt).join(', ')}`
+    : undefined;
 }
 
 /** A record does not show whether the cluster that lost its role has since become a standby. */
@@ -142,7 +174,13 @@ export function formatGatewayLine({ verdict, gateway }: GatewayStatus): string {
   return `${verdict.state}  connections=${gateway.connections.open}  ${verdict.text}`;
 }
 
-function describeMember({ url, healthy, in_use, discovered, error }: MemberStatus): string {
+export function describeMemberAt({ url, address }: MemberStatus): string {
+  return address === undefined ? url : `${url} (${address})`;
+}
+
+function describeMember(member: MemberStatus): string {
+  const { healthy, in_use, discovered, error } = member;
+  const url = describeMemberAt(member);
   if (isLeaderless({ error })) return `${url} responds, but has no leader`;
   if (error !== undefined) return error.includes(url) ? error : `${url}: ${error}`;
   if (!healthy) return `${url} has not been read yet`;

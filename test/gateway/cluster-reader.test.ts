@@ -1,21 +1,27 @@
 import { status } from '@grpc/grpc-js';
-import { beforeEach, expect, test, vi } from 'vitest';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { SyncerError } from '../../src/base/errors/errors.ts';
 import { createLogger } from '../../src/base/logger.ts';
-import { VIRTUAL_NAME_PREFIX } from '../../src/base/model/changes.ts';
+import { resolver } from '../../src/base/net/lookup.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
 import { toLong } from '../../src/etcd/client/int64.ts';
 import { NO_MEMORY } from '../../src/gateway/memory.ts';
+import type { MemberAccess } from '../../src/gateway/reading/member-api.ts';
 import { ClusterReader, POLL_MS } from '../../src/gateway/reading/cluster-reader.ts';
-import { UNCONFIRMED_MS } from '../../src/gateway/reading/member-reader.ts';
 import { decideRoute } from '../../src/gateway/route.ts';
+import type { KnownMember } from '../../src/gateway/state-file.ts';
 import { advanceUntil, useFakeClock } from '../kit/clock.ts';
 
-const ENDPOINTS = ['http://a:1', 'http://b:1'];
+const [FIRST, SECOND, THIRD] = ['192.0.2.1', '192.0.2.2', '192.0.2.3'] as const;
+const HOSTS = [FIRST, SECOND];
+const ENDPOINTS = HOSTS.map(host => `http://${host}:1`);
+const MEMORY = { ...NO_MEMORY, ids: { source: 2n, destination: 1n } };
 const TIMEOUT = new SyncerError('DEST_UNREACHABLE', 'timeout', {
   status: status.DEADLINE_EXCEEDED,
 });
+const REFUSED = new SyncerError('DEST_UNREACHABLE', 'refused');
 const REJECTED = new SyncerError('DEST_UNAUTHORISED', 'rejected');
+const BAD_CERTIFICATE = new SyncerError('TLS_EXPIRED', 'expired');
 const RECORD = {
   key: Buffer.from('p/primary/1-2'),
   mod_revision: 2,
@@ -23,188 +29,193 @@ const RECORD = {
     '{"format":1,"epoch":1,"primary":"1","standby":"2","cause":"promotion","open":true}',
   ),
 };
-const STEADY = {
-  term: 2,
-  isDown: false,
-  isFollowed: false,
-  silent: '',
-  withRecord: '',
-  looping: '',
-  password: 'old',
-};
+/** Each of the first four is the address that has this property. */
+const STEADY = { silent: '', withRecord: '', looping: '', foreign: '', password: 'old' };
 const cluster = { ...STEADY };
+/** By address: what a new connection fails with, and what a read does. */
+const refusals = new Map<string, SyncerError>();
 const failures = new Map<string, SyncerError>();
 const polled: string[] = [];
+const logger = createLogger({ level: 'silent', format: 'json' });
 
-vi.mock('../../src/clusters/ask-endpoint.ts', () => ({
-  askEndpoint: async () => {
-    if (cluster.isDown) throw TIMEOUT;
-    return { clusterId: 1n, term: cluster.term };
-  },
+vi.mock('../../src/gateway/forwarding/loop-probe.ts', () => ({
+  isGatewayAt: async ({ host }: { host: string }) => host === cluster.looping,
 }));
-vi.mock('../../src/clusters/member-client.ts', () => ({ connectToMember: clientOf }));
+vi.mock('../../src/gateway/reading/member-api.ts', async original => ({
+  ...(await original()),
+  identifyMember: async ({ address }: MemberAccess) => {
+    if (refusals.has(address)) throw refusals.get(address);
+    const memberId = BigInt(HOSTS.indexOf(address as typeof FIRST) + 2);
+    return { clusterId: address === cluster.foreign ? 2n : 1n, memberId, protocol: 'grpc' };
+  },
+  logIn: async (access: MemberAccess) => clientOf(access),
+}));
 
-function clientOf(url: string): object {
-  const header = {
-    cluster_id: toLong(1n),
-    member_id: toLong(ENDPOINTS.indexOf(new URL(url).origin) + 1),
-    raft_term: toLong(cluster.term),
-  };
+/** Its connection stays with the cluster that it was opened to. */
+function clientOf({ url, address }: MemberAccess): object {
+  const header = { cluster_id: toLong(1n) };
   return {
-    close: () => undefined,
-    isAuthEnabled: async () => true,
-    onNewConnection: clientOf,
-    memberList: async () => ({
-      header,
-      members: [{ ID: toLong(9), name: `${VIRTUAL_NAME_PREFIX}2-1` }],
-    }),
-    status: async () => ({ leader: toLong(9) }),
+    [Symbol.dispose]: () => undefined,
+    memberList: async () => ({ header, members: [] }),
     range: async ({ serializable = false }) => {
-      if (failures.has(url)) throw failures.get(url);
+      if (failures.has(address)) throw failures.get(address);
       if (serializable) polled.push(url);
-      if (url === cluster.silent) await new Promise(() => {});
-      return { header, kvs: url === cluster.withRecord ? [RECORD] : [] };
+      if (address === cluster.silent) await new Promise(() => {});
+      return { header, kvs: address === cluster.withRecord ? [RECORD] : [] };
     },
   };
 }
 
-async function startReader(endpoints = ENDPOINTS): Promise<ClusterReader> {
+async function newReader(endpoints = ENDPOINTS, known: readonly KnownMember[] = []) {
   useFakeClock();
-  const reader = new ClusterReader({
+  return new ClusterReader({
     side: 'destination',
-    tls: await TlsSource.open({}, createLogger({ level: 'silent', format: 'json' })),
+    tls: await TlsSource.open({}, logger),
     endpoints,
     discovered: [],
+    known,
     checkpointPrefix: 'p/',
+    readsNested: true,
     login: () => ({ user: 'gateway', password: cluster.password }),
-    checkUrl: async () => undefined,
-    leadsToGateway: url => url === cluster.looping,
-    route: () => decideRoute(NO_MEMORY, { source: undefined, destination: undefined }),
-    isFollowed: () => cluster.isFollowed,
+    checkAddress: async () => undefined,
+    route: () => decideRoute(MEMORY, { source: undefined, destination: undefined }),
     onChange: () => undefined,
+    logger,
   });
+}
+
+async function startReader(endpoints = ENDPOINTS): Promise<ClusterReader> {
+  const reader = await newReader(endpoints);
   await advanceUntil(() => reader.status.every(({ healthy }) => healthy), 'the first readings');
-  polled.length = 0;
-  await advanceUntil(() => polled.at(-1) === ENDPOINTS.at(-1), 'the end of a round of polls');
-  polled.length = 0;
   return reader;
 }
 
-async function rejectLogin(): Promise<void> {
-  for (const url of ENDPOINTS) failures.set(url, REJECTED);
-  await vi.advanceTimersByTimeAsync(60_000);
+/** Returns the addresses that get clients after that time. */
+async function inUseAfter(reader: ClusterReader, ms: number): Promise<string[]> {
+  await vi.advanceTimersByTimeAsync(ms);
+  await reader.update();
+  return reader.inUse.map(({ host }) => host);
+}
+
+function failAll(where: Map<string, SyncerError>, error: SyncerError): void {
+  for (const host of HOSTS) where.set(host, error);
+}
+
+/** Returns the addresses of every name, which the test may change. */
+function resolveTo(...addresses: string[]): string[] {
+  const spy = vi.spyOn(resolver, 'resolve').mockImplementation(async () => [...addresses]);
+  onTestFinished(() => spy.mockRestore());
+  return addresses;
 }
 
 beforeEach(() => {
   failures.clear();
+  refusals.clear();
   Object.assign(cluster, STEADY);
 });
 
-test('members are polled in turn, and not on their second paths', async () => {
-  await using _reader = await startReader([...ENDPOINTS, `${ENDPOINTS[0]}/second`]);
-  await vi.advanceTimersByTimeAsync(4 * POLL_MS);
-  expect(polled).toEqual([...ENDPOINTS, ...ENDPOINTS]);
+test('members are polled in turn, and their second paths only now and then', async () => {
+  await using _reader = await startReader([...ENDPOINTS, `http://${FIRST}:2`]);
+  polled.length = 0;
+  await vi.advanceTimersByTimeAsync(10 * POLL_MS);
+  const counts = ENDPOINTS.map(url => polled.filter(each => each === url).length);
+  expect(counts).toEqual([5, 5]);
+  expect(polled.length).toBeLessThanOrEqual(12);
 });
 
 test.each([
   ['lags', ''],
-  ['falls silent', ENDPOINTS[0]],
+  ['falls silent', FIRST],
 ])('a member that %s delays a new record by one poll', async (_fault, silent) => {
   await using reader = await startReader();
-  Object.assign(cluster, { silent, withRecord: ENDPOINTS[1] });
+  Object.assign(cluster, { silent, withRecord: SECOND });
   await vi.advanceTimersByTimeAsync(2 * POLL_MS);
   expect(reader.view?.records).toMatchObject([{ epoch: 1 }]);
 });
 
-test('an endpoint that begins to lead to a gateway loses its clients, until that is corrected', async () => {
-  await using reader = await startReader();
-  cluster.looping = ENDPOINTS[0]!;
-  await advanceUntil(() => reader.failed.includes(cluster.looping), 'the eviction');
-  await reader.update();
-  expect(reader.inUse).toEqual(ENDPOINTS.slice(1));
-  expect(reader.status[0]?.error).toContain('leads to a gateway');
-  cluster.looping = '';
-  await advanceUntil(() => reader.failed.length === 0, 'the endpoint to return');
+test.each([
+  ['looping', 'leads to a gateway'],
+  ['foreign', 'leads to cluster 2'],
+] as const)(
+  'an address that becomes %s loses its clients, until that is corrected',
+  async (fault, text) => {
+    await using reader = await startReader();
+    cluster[fault] = FIRST;
+    await advanceUntil(() => reader.failed.some(({ host }) => host === FIRST), 'the eviction');
+    expect(await inUseAfter(reader, 0)).toEqual([SECOND]);
+    expect(reader.status[0]?.error).toContain(text);
+    cluster[fault] = '';
+    await advanceUntil(() => reader.failed.length === 0, 'the address to return');
+  },
+);
+
+test('each address of a name is a member, unless another cluster answers there', async () => {
+  resolveTo(FIRST, SECOND, THIRD);
+  cluster.foreign = THIRD;
+  await using reader = await newReader(['http://etcd:1']);
+  expect(await inUseAfter(reader, 3_000)).toEqual(HOSTS);
+  expect(reader.status.at(-1)).toMatchObject({ address: THIRD, foreign: true });
+});
+
+test('a name is followed to a new address only if its cluster is there', async () => {
+  const addresses = resolveTo(FIRST);
+  await using reader = await startReader(['http://etcd:1']);
+  addresses[0] = cluster.foreign = THIRD;
+  expect(await inUseAfter(reader, 20_000)).toEqual([FIRST]);
+  addresses[0] = SECOND;
+  expect(await inUseAfter(reader, 20_000)).toEqual([SECOND]);
 });
 
 test('overloaded members are used only if none is healthy', async () => {
   await using reader = await startReader();
-  for (const [index, url] of ENDPOINTS.entries()) {
-    await vi.advanceTimersByTimeAsync(2 * POLL_MS);
-    await reader.update();
-    expect(reader.inUse).toEqual(ENDPOINTS.slice(index));
-    failures.set(url, TIMEOUT);
-  }
-  await advanceUntil(
-    () => reader.status.every(({ healthy }) => !healthy),
-    'all members to time out',
-  );
-  await reader.update();
-  expect(reader.inUse).toEqual(ENDPOINTS);
-  expect(reader.view?.clusterId).toBe(1n);
+  failures.set(FIRST, TIMEOUT);
+  expect(await inUseAfter(reader, 2 * POLL_MS)).toEqual([SECOND]);
+  failures.set(SECOND, TIMEOUT);
+  expect(await inUseAfter(reader, 2 * POLL_MS)).toEqual(HOSTS);
+  expect([reader.view, reader.isReachable]).toEqual([undefined, true]);
 });
 
-test('a member that rejects the login keeps its clients, and another is polled', async () => {
+test('without a login, the members that respond keep their clients', async () => {
   await using reader = await startReader();
-  failures.set(ENDPOINTS[0]!, REJECTED);
-  await advanceUntil(() => polled.length >= 3, 'polls of the other member');
-  await reader.update();
-  expect(reader.inUse).toEqual(ENDPOINTS);
-});
-
-test('a cluster that returns too slow to be read is not served on its old reading', async () => {
-  await using reader = await startReader();
-  for (const failure of [new SyncerError('DEST_UNREACHABLE', 'reset'), TIMEOUT]) {
-    for (const url of ENDPOINTS) failures.set(url, failure);
-    await advanceUntil(
-      () => reader.status.every(({ error }) => error?.includes(failure.message)),
-      failure.message,
-    );
-  }
-  expect(reader.view).toBeUndefined();
-  failures.clear();
-  await advanceUntil(() => reader.view !== undefined, 'a new reading');
+  failAll(failures, REJECTED);
+  vi.advanceTimersByTime(3_600_000);
+  expect(await inUseAfter(reader, 60_000)).toEqual(HOSTS);
+  expect(reader).toMatchObject({ view: undefined, isReachable: true, rejection: REJECTED });
+  refusals.set(FIRST, REFUSED);
+  expect(await inUseAfter(reader, 5_000)).toEqual([SECOND]);
 });
 
 test.each([
-  ['a new term', { term: 3 }, 10_000],
-  ['a loss of contact', { isDown: true }, 10_000],
-  ['an hour', {}, UNCONFIRMED_MS],
+  [1n, [FIRST]],
+  [2n, []],
 ])(
-  'without a login, %s ends the old view, unless the other cluster follows',
-  async (_event, change, ms) => {
-    await using reader = await startReader();
-    await rejectLogin();
-    for (const isFollowed of [false, true]) {
-      expect(reader.view).toBeDefined();
-      Object.assign(cluster, change, { isFollowed });
-      vi.advanceTimersByTime(ms);
-      await vi.advanceTimersByTimeAsync(POLL_MS);
-      Object.assign(cluster, STEADY, { isFollowed });
-      await vi.advanceTimersByTimeAsync(60_000);
-      expect(reader.view !== undefined).toBe(isFollowed);
-      failures.clear();
-      await advanceUntil(() => reader.status.every(({ error }) => !error), 'the corrected login');
-      await rejectLogin();
-    }
+  'with a rejected certificate, an address last known as cluster %d serves %j',
+  async (clusterId, inUse) => {
+    failAll(refusals, BAD_CERTIFICATE);
+    const identity = { clusterId, memberId: 2n, protocol: 'grpc' } as const;
+    await using reader = await newReader(ENDPOINTS, [
+      { url: ENDPOINTS[0]!, address: FIRST, identity },
+    ]);
+    expect((await inUseAfter(reader, 5_000)).filter(() => reader.isReachable)).toEqual(inUse);
+    expect(reader.rejection).toBe(BAD_CERTIFICATE);
   },
 );
 
-test("a standby proves its primary's role only while it can be read", async () => {
-  await using reader = await startReader();
-  expect([reader.isStandbyOf(2n), reader.isStandbyOf(3n)]).toEqual([true, false]);
-  await rejectLogin();
-  expect(reader.isStandbyOf(2n)).toBe(false);
+test('a cluster that accepts no connection delays only a start without a decision', async () => {
+  failAll(refusals, REFUSED);
+  await using reader = await newReader();
+  await vi.advanceTimersByTimeAsync(500);
+  expect([reader.isStarting(true), reader.isStarting(false)]).toEqual([false, true]);
 });
 
 test('a changed password ends the backoff', async () => {
   await using reader = await startReader();
   for (const password of ['second', 'third', 'fourth']) {
-    await rejectLogin();
-    await vi.advanceTimersByTimeAsync(10_000);
+    failAll(failures, REJECTED);
+    await vi.advanceTimersByTimeAsync(70_000);
     failures.clear();
     cluster.password = password;
-    await vi.advanceTimersByTimeAsync(5_000 + 2 * POLL_MS);
+    await vi.advanceTimersByTimeAsync(2_000);
     expect(reader.status.filter(({ error }) => error)).toEqual([]);
   }
 });

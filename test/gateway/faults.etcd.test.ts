@@ -1,7 +1,6 @@
 // @module-tag nightly
 
 import { writeFileSync } from 'node:fs';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
 import { EtcdCluster } from '../kit/cluster.ts';
@@ -13,11 +12,8 @@ import { outputOf, Program } from '../kit/program.ts';
 import { until } from '../kit/until.ts';
 import { headerOf } from '../replica/kit/ordinary-pair.ts';
 import { programs, REHEARSE, run, startPair, UNDO } from '../replication/rehearsal-kit.ts';
-import { AS_READER, between, holdConnection, restore, WITH_READER } from './kit.ts';
+import { AS_READER, between, DOWN, holdConnection, restore, WITH_READER } from './kit.ts';
 
-const DOWN = { endpoints: [`http://127.0.0.1:${await freePort()}`] };
-/** Long enough for the gateway to check a member again. */
-const PROBE_MS = 6_000;
 const AS_ROOT = ['--source-user=root:pw', '--dest-user=root:pw'];
 
 function untilInUse(gateway: GatewayProcess, urls: readonly string[]): Promise<void> {
@@ -136,13 +132,13 @@ test('a second path is used only while the first is silent', async () => {
   await until(() => client.isClosed, 'the client to return to the line');
 });
 
-test('a restored source is served again, and a rejected login stops no client', async () => {
+test('a restored source is served again', async () => {
   await using source = await EtcdCluster.start({ programs });
   await using other = await EtcdCluster.start({ programs });
   await run(source, ...WITH_READER);
   source.ctlFlags = ['--user=root:pw'];
   await using gateway = await GatewayProcess.start([...between(source, other), ...AS_READER]);
-  await gateway.until(({ verdict }) => verdict.state === 'good');
+  await gateway.untilStatusHas('would not see a failover');
   await restore(source, 'restored');
   await gateway.untilStatusHas('--confirm-primary');
   const [, advice = ''] = /`etcd-syncer (.*)`/.exec(await gateway.get('/readyz')) ?? [];
@@ -157,30 +153,33 @@ test('a restored source is served again, and a rejected login stops no client', 
   // The ID stays the same this time, and the log is shorter than the index in the gateway's token.
   await restore(source, 'restored');
   await gateway.until(({ verdict }) => verdict.state === 'good');
-  await run(source, 'user delete reader');
-  await gateway.untilStatusHas('SOURCE_UNAUTHORISED');
   expect(await gateway.reaches(source)).toBe(true);
 });
 
-test('without a login, a primary is served only until it restarts', async () => {
-  await using source = await EtcdCluster.start({ programs });
-  await run(source, ...WITH_READER);
-  source.ctlFlags = ['--user=root:pw'];
-  await using gateway = await GatewayProcess.start([...between(source, DOWN), ...AS_READER]);
-  await gateway.untilServing('source');
-  await run(source, 'user delete reader');
-  await gateway.untilStatusHas('SOURCE_UNAUTHORISED');
-  await sleep(PROBE_MS);
-  expect(await gateway.reaches(source)).toBe(true);
+test('JSON and gRPC clients each reach their port of a member that has two', async () => {
+  const json = `http://127.0.0.1:${await freePort()}`;
+  const flags = [`--listen-client-http-urls=${json}`];
+  await using source = await EtcdCluster.start({ programs, flags });
+  for (const endpoints of [[json], [json, ...source.endpoints]]) {
+    await using gateway = await GatewayProcess.start(between({ endpoints }, DOWN));
+    await untilInUse(gateway, endpoints);
+    const request = { method: 'POST', body: '{"key":"YQ=="}' };
+    const response = await fetch(`http://${gateway.address}/v3/kv/range`, request);
+    expect(await response.json()).toHaveProperty('header.cluster_id');
+    if (endpoints.length > 1) expect(await gateway.reaches(source)).toBe(true);
+  }
+});
 
-  await source.members[0]?.stop('SIGKILL');
-  source.members[0]?.start();
-  await source.ready();
-  await gateway.untilServing(undefined);
-  await sleep(PROBE_MS);
-  expect((await gateway.status()).gateway.serving).toBeUndefined();
-  await run(source, 'user add reader:pw', 'user grant-role reader reader');
-  await gateway.untilServing('source');
+test('a pair under a nested checkpoint prefix is found, and followed', async () => {
+  await using pair = await startPair(['--checkpoint-prefix=__etcd_syncer__/second/']);
+  await using gateway = await GatewayProcess.start(between(pair.source, pair.standby));
+  await gateway.untilStatusHas('would not see a failover');
+  pair.syncer.start();
+  await gateway.until(({ verdict }) => verdict.state === 'good');
+  await pair.syncer.caughtUp();
+  await pair.command(['promote', '--accept-loss']);
+  await gateway.untilServing('destination');
+  expect(await gateway.reaches(pair.standby)).toBe(true);
 });
 
 test('the gateway is taken neither for a member, also through a proxy, nor for the service', async () => {

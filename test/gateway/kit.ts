@@ -4,11 +4,14 @@ import { connect } from 'node:http2';
 import { onTestFinished } from 'vitest';
 import type { EtcdCluster } from '../kit/cluster.ts';
 import type { GatewayProcess } from '../kit/gateway.ts';
+import { freePort } from '../kit/ports.ts';
 import { runCommand } from '../kit/run-command.ts';
 
 interface Endpoints {
   readonly endpoints: readonly string[];
 }
+
+export const DOWN = { endpoints: [`http://127.0.0.1:${await freePort()}`] };
 
 /** Enables auth, with a user that may read only the checkpoint prefix. */
 export const WITH_READER = [

@@ -23,7 +23,7 @@ test.for(await availableReleases())(
       `--trusted-ca-file=${ca}`,
     ];
     const ctlFlags = [`--cacert=${ca}`, `--cert=${cert}`, `--key=${key}`];
-    const secure = clientOptions(await loadTlsFiles({ ca, cert, key }));
+    const secure = { ...clientOptions(await loadTlsFiles({ ca, cert, key })), host: '127.0.0.1' };
     for (const tls of [undefined, secure]) {
       await using cluster = await EtcdCluster.start({
         programs,
@@ -31,7 +31,7 @@ test.for(await availableReleases())(
       });
       const member = cluster.members[0]!;
       const logged = member.log().length;
-      expect(await isGatewayAt(addressOf(cluster.endpoints[0]!), tls, signal)).toBe(false);
+      expect(await isGatewayAt(addressOf(cluster.endpoints[0]!), { tls, signal })).toBe(false);
       await cluster.etcdctl(['put', 'a', '1']);
       expect(member.log().slice(logged)).not.toMatch(/rejected|http2|transport/i);
     }

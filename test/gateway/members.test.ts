@@ -17,8 +17,8 @@ test('discovery adds only the own URLs of a member that are like those in use', 
 
 test('a member returns to its first path once that is stable, and later each time', () => {
   const choice = new PathChoice();
-  const line = (sinceMs: number) => ({ url: 'line', memberId: 1n, sinceMs });
-  const second = { ...line(0), url: 'second' };
+  const line = (sinceMs: number) => ({ path: 'line', member: 'a', sinceMs });
+  const second = { ...line(0), path: 'second' };
   expect(choice.choose([line(0), second], 0)).toEqual(['line']);
   for (const [sinceMs, holdMs] of [
     [5_000, 10_000],
@@ -32,7 +32,7 @@ test('a member returns to its first path once that is stable, and later each tim
 
 test('a second path that merely responds sooner is left at once', () => {
   const choice = new PathChoice();
-  const second = { url: 'second', memberId: 1n, sinceMs: 0 };
+  const second = { path: 'second', member: 'a', sinceMs: 0 };
   expect(choice.choose([second], 0)).toEqual(['second']);
-  expect(choice.choose([{ ...second, url: 'line', sinceMs: 200 }, second], 200)).toEqual(['line']);
+  expect(choice.choose([{ ...second, path: 'line', sinceMs: 200 }, second], 200)).toEqual(['line']);
 });

@@ -24,6 +24,21 @@ const adopting = at(A, { ...follows(B), isAssumed: true });
 const REPLICATING: Step = [at(A), standby, SOURCE];
 const FAILED_OVER: Step = [at(A), promoted, DESTINATION];
 
+const LEFT = 'p/left/';
+const RIGHT = 'p/right/';
+
+/** The view of a cluster that has the given facts under each checkpoint prefix. */
+function withPairs(id: bigint, pairs: Record<string, Parameters<typeof at>[1][]>): ClusterView {
+  const entries = Object.entries(pairs).map(([prefix, facts]) => {
+    const { records, unreadable, follows } = at(id, ...facts);
+    return [prefix, { records, unreadable, follows }] as const;
+  });
+  return { ...at(id, ...Object.values(pairs).flat()), pairs: new Map(entries) };
+}
+
+const bothFollow = withPairs(B, { [LEFT]: [follows(A)], [RIGHT]: [follows(A)] });
+const leftPromoted = withPairs(B, { [LEFT]: [names(B, A, 5)], [RIGHT]: [follows(A)] });
+
 const STORIES: Readonly<Record<string, readonly Step[]>> = {
   'a new gateway serves the source alone': [[at(A), SILENT, SOURCE]],
   'a new gateway serves a promoted destination alone': [[SILENT, promoted, DESTINATION]],
@@ -103,6 +118,25 @@ const STORIES: Readonly<Record<string, readonly Step[]>> = {
     [at(A, follows(A), names(A, A, 5)), SILENT, AWAITS_DESTINATION],
     [at(A, names(A, A, 6)), at(A, names(A, A, 5)), SOURCE],
   ],
+  'clients move only when every pair has been promoted': [
+    [at(A), bothFollow, SOURCE],
+    [at(A), leftPromoted, SOURCE],
+    [SILENT, leftPromoted, AWAITS_SOURCE],
+    [SILENT, withPairs(B, { [LEFT]: [names(B, A, 5)], [RIGHT]: [names(B, A, 5)] }), DESTINATION],
+  ],
+  'a new gateway serves no side of pairs that disagree': [[at(A), leftPromoted, AWAITS_SOURCE]],
+  'a confirmation settles a disagreement of pairs': [
+    [at(A), bothFollow, SOURCE],
+    [
+      SILENT,
+      withPairs(B, { [LEFT]: [names(B, A, 6, { cause: 'confirmation' })], [RIGHT]: [follows(A)] }),
+      DESTINATION,
+    ],
+  ],
+  "a copier's checkpoint does not make the primary a standby": [
+    [at(A, { ...follows(C), isPartial: true }), SILENT, SOURCE],
+    [at(A, { ...follows(C), isPartial: true }), standby, SOURCE],
+  ],
   'a standby behind both lists is not served': [
     [standby, standby, 'none drain close'],
     REPLICATING,
@@ -124,10 +158,49 @@ test.each(Object.entries(STORIES))('%s', (_, steps) => {
 });
 
 test('with a ZooKeeper source, clients wait for the promotion', () => {
-  const before = decideRoute(NO_MEMORY, { source: SILENT, destination: standby }, false);
+  const zookeeper = { hasSource: false };
+  const before = decideRoute(NO_MEMORY, { source: SILENT, destination: standby }, zookeeper);
   expect(before.problems).toEqual([expect.stringContaining('ZooKeeper')]);
-  const after = decideRoute(before.memory, { source: SILENT, destination: promoted }, false);
+  const after = decideRoute(before.memory, { source: SILENT, destination: promoted }, zookeeper);
   expect(after).toMatchObject({ serving: 'destination', problems: [] });
+});
+
+test.each([
+  ['the last known primary', [[at(A), standby]], 'source'],
+  ['a promoted cluster', [[at(A), promoted]], 'destination'],
+  ['nothing, if no primary was ever known', [], undefined],
+  [
+    'nothing, if the primary has since become a standby',
+    [
+      [at(A), standby],
+      [at(A, follows(B)), SILENT],
+    ],
+    undefined,
+  ],
+] as const)('a gateway that can read neither cluster serves %s', (_, past, serving) => {
+  let memory = NO_MEMORY;
+  for (const [source, destination] of past)
+    ({ memory } = decideRoute(memory, { source, destination }));
+  for (const _round of [1, 2]) {
+    const route = decideRoute(
+      memory,
+      bySide(() => SILENT),
+      { isReachable: bySide(() => true) },
+    );
+    expect(route.serving).toBe(serving);
+    memory = route.memory;
+  }
+});
+
+test.each([
+  ['replicate', standby, []],
+  ['have a record', promoted, []],
+  ['are unrelated', at(B), [expect.stringContaining('would not see a failover')]],
+  ['belong to different pairs', at(B, follows(C)), [expect.stringContaining('would not see')]],
+  ['have pairs that disagree', leftPromoted, [expect.stringMatching(/right.*left/)]],
+])('clusters that %s get the right warning', (_, destination, problems) => {
+  const { memory } = decideRoute(NO_MEMORY, { source: at(A), destination: SILENT });
+  expect(decideRoute(memory, { source: at(A), destination }).problems).toEqual(problems);
 });
 
 test('a mixed list is resolved only by what is known', () => {
@@ -187,6 +260,8 @@ test('the lack of a leader is called normal only at the standby', () => {
     route: decideRoute(NO_MEMORY, { source: SILENT, destination: SILENT }),
     members: bySide(url => [{ url, error, healthy: false, in_use: false, discovered: false }]),
     stats: { open: 0, limit: 1 } as ForwarderStats,
+    rejections: bySide(() => undefined),
+    faults: [],
     problems: [],
   });
   expect(status.gateway.problems.filter(text => text.includes('normal'))).toEqual([

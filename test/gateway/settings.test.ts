@@ -29,8 +29,12 @@ test("only a replica's standby gets the source's login", () => {
 
 test('an endpoint must not be the gateway itself', async () => {
   for (const listen of ['127.0.0.1:5', '0.0.0.0:5', '[::]:5'])
-    await expect(refuseOwnAddress('https://127.0.0.1:5', listen)).rejects.toThrow('--listen-addr');
-  await expect(refuseOwnAddress('http://127.0.0.2:5', '127.0.0.1:5')).resolves.toBeUndefined();
+    await expect(refuseOwnAddress('https://127.0.0.1:5', '127.0.0.1', listen)).rejects.toThrow(
+      '--listen-addr',
+    );
+  await expect(
+    refuseOwnAddress('http://name:5', '127.0.0.2', '127.0.0.1:5'),
+  ).resolves.toBeUndefined();
 });
 
 test("a directory is a gateway's only until a service uses it", () => {

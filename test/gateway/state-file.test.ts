@@ -14,6 +14,7 @@ const STATE: GatewayState = {
     claim: { primary: 'destination', record: names(B, A, 5) },
   },
   discovered: { source: [], destination: ['http://b:2'] },
+  known: { source: [], destination: [] },
 };
 const FORMAT_1 = `{"format":1,
   "source":{"id":"a","endpoints":["http://a:1"],"discovered":[]},
@@ -68,6 +69,14 @@ test('a failed write is reported and retried', async () => {
   await vi.advanceTimersByTimeAsync(1_000);
   await file.save(STATE);
   expect(file.problem).toBeUndefined();
-  expect(JSON.parse(readFileSync(path, 'utf8'))).toEqual(JSON.parse(FORMAT_1));
+  expect(JSON.parse(readFileSync(path, 'utf8'))).toMatchObject(JSON.parse(FORMAT_1));
   expect(file.save(STATE)).toBeUndefined();
+});
+
+test('the identified addresses outlive the process', async () => {
+  const { file } = fileWith('');
+  const identity = { clusterId: B, memberId: 7n, protocol: 'json' } as const;
+  const destination = [{ url: 'http://b:1', address: '192.0.2.1', identity }];
+  await file.save({ ...STATE, known: { source: [], destination } });
+  expect((await file.load()).known).toEqual({ source: [], destination });
 });

@@ -59,6 +59,11 @@ export function isSourceAccessDenied(code: ErrorCode): boolean {
   return code === 'SOURCE_PERMISSION' || code === 'SOURCE_UNAUTHORISED';
 }
 
+/** True if either cluster rejected the login or denied a permission. */
+export function isAccessDenied(code: ErrorCode): boolean {
+  return isSourceAccessDenied(code) || code === 'DEST_PERMISSION' || code === 'DEST_UNAUTHORISED';
+}
+
 /** True if the error concerns the source, or the learner in it. */
 export function isAboutSource(code: ErrorCode): boolean {
   return ['source', 'learner'].includes(ERROR_CODES[code].about);

@@ -206,8 +206,15 @@ export class KeyFilter {
   }
 }
 
+/** The `text` of a filter that replicates every key as it is. */
+export const NO_FILTER_TEXT = canonicalText({
+  prefixes: [],
+  excludePrefixes: [],
+  destPrefix: undefined,
+});
+
 /** This format must not change, because checkpoints store its hash. */
-function canonicalText({ prefixes, excludePrefixes, destPrefix }: FilterOptions): string {
+function canonicalText({ prefixes, excludePrefixes, destPrefix }: KeySelection): string {
   return JSON.stringify([[...prefixes].sort(), [...excludePrefixes].sort(), destPrefix ?? null]);
 }
 

@@ -17,6 +17,11 @@ export const lookupRotated: LookupFunction = lookupIn(addresses => {
   return [...addresses.slice(first), ...addresses.slice(0, first)];
 });
 
+/** Like `lookup`, for a caller that has chosen one of the host's addresses. */
+export function lookupAt(address: string): LookupFunction {
+  return (_host, options, callback) => lookup(address, options, callback);
+}
+
 /**
  * Closes a connection if it was made to a provisional address of `host` that then proves wrong. Every
  * connection that can outlast one request needs this.

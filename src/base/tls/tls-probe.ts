@@ -305,7 +305,9 @@ function ownCertificate({ cert }: TlsFiles, material: TlsMaterial): X509Certific
 export function describeOwnCertificate(files: TlsFiles, material: TlsMaterial): string {
   const own = ownCertificate(files, material);
   if (own === undefined) return 'a certificate is required, and none is configured';
-  const restriction = describeUsageRestriction(own);
+  // An expired certificate is rejected whatever its usage is.
+  const hasExpired = Date.parse(own.validTo) < Date.now();
+  const restriction = hasExpired ? `expired on ${own.validTo}` : describeUsageRestriction(own);
   const text = `etcd-syncer presents the certificate of ${subjectOf(own)} from ${files.cert}`;
   return restriction === undefined ? text : `${text}, which ${restriction}`;
 }

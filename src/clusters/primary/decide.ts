@@ -11,16 +11,23 @@ export interface Following {
   readonly state: 'following' | 'rehearsing' | 'promoting';
   /** Set if it has virtual members, but would not tell the reader whether one of them leads. */
   readonly isAssumed?: true;
+  /** Set if only some of its keys come from that source, which may then be a mere contributor. */
+  readonly isPartial?: true;
 }
 
-/** What one cluster says, about all pairs that it is part of or has copied. */
-export interface ClusterView {
-  /** undefined if the cluster has never responded. */
-  readonly clusterId: bigint | undefined;
+export interface PairFacts {
   readonly records: readonly PrimaryRecord[];
   /** The pairs whose record cannot be decoded. Their IDs are in no particular order. */
   readonly unreadable: readonly Roles[];
   readonly follows: readonly Following[];
+}
+
+/** What one cluster says, about all pairs that it is part of or has copied. */
+export interface ClusterView extends PairFacts {
+  /** undefined if the cluster has never responded. */
+  readonly clusterId: bigint | undefined;
+  /** The facts that come from keys, by their checkpoint prefix. */
+  readonly pairs?: ReadonlyMap<string, PairFacts>;
   /** Its raft term, if it has responded. */
   readonly term?: number;
 }

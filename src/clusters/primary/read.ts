@@ -1,78 +1,118 @@
 import * as z from 'zod';
 import { EMPTY_BYTES, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
+import { NO_FILTER_TEXT } from '../../base/model/key-filter.ts';
 import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
-import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { filterHash, tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { readOwnKeys } from '../../checkpoint/own-keys.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { toId, toNumber } from '../../etcd/client/int64.ts';
 import type { etcdserverpb as pb } from '../../etcd/wire/generated/rpc.js';
-import type { ClusterView, Following } from './decide.ts';
-import { decodePrimaryRecord, type PrimaryRecord, type Roles } from './record.ts';
+import type { ClusterView, Following, PairFacts } from './decide.ts';
+import { decodePrimaryRecord } from './record.ts';
 
 const MAX_KEYS = 10_000;
 const ID = '([0-9a-f]{1,16})';
-const RECORD_NAME = new RegExp(`^primary/${ID}-${ID}$`);
-const CHECKPOINT_NAME = new RegExp(`^${ID}$`);
+/** Each name may begin with the rest of a longer checkpoint prefix, which is the first group. */
+const RECORD_NAME = new RegExp(`^(.*)primary/${ID}-${ID}$`, 's');
+const CHECKPOINT_NAME = new RegExp(`^(|.*[^0-9a-f])${ID}$`, 's');
+const REHEARSAL_NAME = /^(.*)promoted-replica$/s;
+/** Matches the keys below a checkpoint, and words that merely end like an ID. */
+const NOT_NESTED = /[0-9a-f]{8}\/|[^0-9a-f][0-9a-f]{1,7}$/;
 const VIRTUAL_NAME = new RegExp(`^${VIRTUAL_NAME_PREFIX}${ID}-\\d+(-promoting)?$`);
 /** A replica's rehearsal leaves this key (src/replica/records/promotion-key.ts). */
-const REHEARSAL_NAME = 'promoted-replica';
 const REHEARSAL = z.object({ format: z.literal(2), source: HEX_ID, standby: HEX_ID });
 const VERSIONED = z.object({ format: z.number() });
 
 type Reader = Pick<EtcdClient, 'range' | 'memberList' | 'status'>;
 type Members = pb.MemberListResponse['members'];
 
+interface ViewOptions {
+  /** The member list, if the caller has just read it. */
+  readonly members?: Members;
+  /** True to include the pairs whose checkpoint prefix begins with this one. */
+  readonly readsNested?: boolean;
+}
+
 /**
  * Reads what a cluster says about its role, in either mode. The login needs only read access to the
  * checkpoint prefix. The read is linearizable, so it fails at a cluster without a leader.
- *
- * @param members the member list, if the caller has just read it
  */
 export async function readClusterView(
   client: Reader,
   checkpointPrefix: string,
-  members?: Members,
+  { members, readsNested = false }: ViewOptions = {},
 ): Promise<ClusterView & { readonly clusterId: bigint }> {
   // A promotion writes its key before it removes the virtual members, so this order misses neither.
-  const follows = await readVirtualLeader(client, members ?? (await client.memberList()).members);
+  const led = await readVirtualLeader(client, members ?? (await client.memberList()).members);
   const prefix = utf8ToByteString(checkpointPrefix);
-  const { header, kvs } = await readOwnKeys(client, prefix, tellsRole, MAX_KEYS);
+  const isWanted = (name: string): boolean => {
+    const nested = nestedPrefixOf(name);
+    return nested === '' || (nested !== undefined && readsNested);
+  };
+  const { header, kvs } = await readOwnKeys(client, prefix, isWanted, MAX_KEYS);
   const clusterId = toId(header?.cluster_id);
-  const records: PrimaryRecord[] = [];
-  const unreadable: Roles[] = [];
+  const pairs = new Map<string, PairFacts>();
   for (const row of kvs) {
     const name = toByteString(row.key ?? EMPTY_BYTES).slice(prefix.length);
-    const value = row.value ?? EMPTY_BYTES;
-    const [, first, second] = RECORD_NAME.exec(name) ?? [];
-    if (first !== undefined && second !== undefined) {
-      const record = decodePrimaryRecord(value);
-      if (record !== undefined) records.push(record);
-      else unreadable.push({ primary: HEX_ID.parse(first), standby: HEX_ID.parse(second) });
-    } else if (CHECKPOINT_NAME.test(name)) {
-      const state = stateOfCheckpoint(value);
-      if (state !== undefined) follows.push({ source: HEX_ID.parse(name), state });
-    } else if (name === REHEARSAL_NAME) {
-      const mark = decodeJson(REHEARSAL, value);
-      if (mark?.standby === clusterId) follows.push({ source: mark.source, state: 'rehearsing' });
-    }
+    const pair = checkpointPrefix + Buffer.from(nestedPrefixOf(name) ?? '', 'latin1').toString();
+    pairs.set(
+      pair,
+      join([pairs.get(pair) ?? {}, factsIn(name, row.value ?? EMPTY_BYTES, clusterId)]),
+    );
   }
-  return { clusterId, records, unreadable, follows, term: toNumber(header?.raft_term) };
+  const facts = join([{ follows: led }, ...pairs.values()]);
+  return { clusterId, ...facts, pairs, term: toNumber(header?.raft_term) };
 }
 
-function tellsRole(name: string): boolean {
-  return RECORD_NAME.test(name) || CHECKPOINT_NAME.test(name) || name === REHEARSAL_NAME;
+/** Returns undefined if a key of this name says nothing about a role. */
+function nestedPrefixOf(name: string): string | undefined {
+  const [, ofRecord] = RECORD_NAME.exec(name) ?? REHEARSAL_NAME.exec(name) ?? [];
+  const [, nested] = CHECKPOINT_NAME.exec(name) ?? [];
+  return ofRecord ?? (nested === '' || !NOT_NESTED.test(name) ? nested : undefined);
 }
 
-function stateOfCheckpoint(value: Uint8Array): Following['state'] | undefined {
+function factsIn(name: string, value: Uint8Array, clusterId: bigint): Partial<PairFacts> {
+  const [, , first, second] = RECORD_NAME.exec(name) ?? [];
+  if (first !== undefined && second !== undefined) {
+    const record = decodePrimaryRecord(value);
+    if (record !== undefined) return { records: [record] };
+    return { unreadable: [{ primary: HEX_ID.parse(first), standby: HEX_ID.parse(second) }] };
+  }
+  if (REHEARSAL_NAME.test(name)) {
+    const mark = decodeJson(REHEARSAL, value);
+    return mark?.standby === clusterId
+      ? { follows: [{ source: mark.source, state: 'rehearsing' }] }
+      : {};
+  }
+  const source = HEX_ID.parse(CHECKPOINT_NAME.exec(name)?.[2]);
   const checkpoint = tryDecodeCheckpoint(value);
   // `promote --standby-only` uses a format of its own until it ends. A manual promotion puts text.
-  if (checkpoint === undefined) return decodeJson(VERSIONED, value) && 'promoting';
-  const { opening, successor } = checkpoint;
+  const state = checkpoint ? stateOf(checkpoint) : decodeJson(VERSIONED, value) && 'promoting';
+  const isPartial = checkpoint && isPartialCopy(checkpoint);
+  return state ? { follows: [{ source, state, ...(isPartial && { isPartial }) }] } : {};
+}
+
+function join(parts: readonly Partial<PairFacts>[]): PairFacts {
+  return {
+    records: parts.flatMap(({ records = [] }) => records),
+    unreadable: parts.flatMap(({ unreadable = [] }) => unreadable),
+    follows: parts.flatMap(({ follows = [] }) => follows),
+  };
+}
+
+function stateOf({ opening, successor }: Checkpoint): Following['state'] | undefined {
   if (opening === undefined) return successor === undefined ? 'following' : undefined;
   if (opening.kind === 'rehearsing') return 'rehearsing';
   return opening.openMs === undefined ? 'promoting' : undefined;
+}
+
+/** A failback proves that the source has been this cluster's standby. */
+function isPartialCopy({ source, filter, keepsForeign, followsFailback }: Checkpoint): boolean {
+  const isFiltered = filter !== undefined && filter !== filterHash({ text: NO_FILTER_TEXT });
+  return !followsFailback && (source === 'zookeeper' || isFiltered || keepsForeign === true);
 }
 
 /** A primary has virtual members too while a switchover begins, but one of its own members leads it. */

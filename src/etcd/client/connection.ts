@@ -62,6 +62,8 @@ export interface EtcdClientOptions extends TokenOptions {
   readonly usesHttp2?: boolean;
   /** With `usesHttp2`, for a client that polls: not every "no leader" costs a new connection. */
   readonly waitsForLeader?: boolean;
+  /** With `usesHttp2` and one endpoint: the address to connect to, in place of its host. */
+  readonly address?: string | undefined;
   /** With `usesHttp2`, decides whether ranges and watches are requested in gzip. */
   readonly compression?: ResponseCompression | undefined;
   /**
@@ -149,7 +151,7 @@ export class EtcdConnection {
       requiresLeader: () => this.requiresLeader,
       onMoved: () => this.#paths.failedOver(),
     });
-    this.#http2 = new Http2Calls(options.tls, options.waitsForLeader);
+    this.#http2 = new Http2Calls(options.tls, options.waitsForLeader, options.address);
     options.tls?.onChange(this.#disconnect);
   }
 

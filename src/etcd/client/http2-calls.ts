@@ -50,12 +50,14 @@ interface PooledConnection {
 export class Http2Calls {
   readonly #tls: TlsSource | undefined;
   readonly #waitsForLeader: boolean;
+  readonly #address: string | undefined;
   #endpoint = '';
   #pool: PooledConnection[] = [];
   /** The limit that was announced last, which a new connection assumes until it has its own. */
   #lastLimit = Number.POSITIVE_INFINITY;
 
-  constructor(tls: TlsSource | undefined, waitsForLeader = false) {
+  constructor(tls: TlsSource | undefined, waitsForLeader = false, address?: string) {
+    this.#address = address;
     this.#tls = tls;
     this.#waitsForLeader = waitsForLeader;
   }
@@ -177,13 +179,14 @@ export class Http2Calls {
   }
 
   #connect(): PooledConnection {
-    const connection = new Http2Connection(this.#endpoint, this.#tls, limit => {
+    const onLimit = (limit: number): void => {
       this.#lastLimit = limit;
       pooled.limit = limit;
       // Callers reopen these streams, which then get another connection.
       for (const call of [...pooled.streams].slice(streamCapacity(limit)))
         call.cancel(grpcStatus.CANCELLED, `the server allows only ${limit} streams per connection`);
-    });
+    };
+    const connection = new Http2Connection(this.#endpoint, this.#tls, onLimit, this.#address);
     const pooled: PooledConnection = {
       connection,
       createdMs: performance.now(),

@@ -1,7 +1,7 @@
 import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2';
 import { status as grpcStatus, type ServiceError } from '@grpc/grpc-js';
 import { errorText } from '../../base/errors/errors.ts';
-import { lookupRotated, resolver, retractionError } from '../../base/net/lookup.ts';
+import { lookupAt, lookupRotated, resolver, retractionError } from '../../base/net/lookup.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { clientOptions } from '../../base/tls/tls-context.ts';
 import type { ResponseCompression } from './compression.ts';
@@ -57,8 +57,10 @@ export class Http2Connection {
     endpoint: string,
     tls: TlsSource | undefined,
     onStreamLimit: (limit: number) => void,
+    address?: string,
   ) {
-    const socketOptions = { lookup: lookupRotated, signal: this.#destroyed.signal };
+    const lookup = address === undefined ? lookupRotated : lookupAt(address);
+    const socketOptions = { lookup, signal: this.#destroyed.signal };
     const url = urlOf(endpoint);
     const session = connect(url, {
       ...(url.startsWith('https:') && clientOptions(tls?.material)),

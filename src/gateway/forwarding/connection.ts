@@ -1,6 +1,8 @@
 import type { Socket } from 'node:net';
 import { isProbe, PROBE_REPLY } from './loop-probe.ts';
+import { type Protocol, protocolOf } from './protocol.ts';
 import { type BufferPool, Pump, readThrough } from './pump.ts';
+import type { Delivery } from './silent-paths.ts';
 import { dial, type Target } from './targets.ts';
 
 /**
@@ -9,11 +11,19 @@ import { dial, type Target } from './targets.ts';
  * outlasts most leases. With attempts of this length, it sleeps for about 4 s.
  */
 export const HOLD_MS = 20_000;
+/**
+ * A client that has closed its half may still want an answer, or may have left. So may one that is no
+ * longer being read. Its bytes are forwarded only this soon after it has connected, as they would be
+ * on a direct connection.
+ */
+export const PROMPT_MS = 250;
 
 export interface ConnectionOwner {
   readonly pool: BufferPool;
   readonly countSent: (bytes: number) => void;
   readonly countReceived: (bytes: number) => void;
+  /** `protocol` has become known. */
+  onFirstRead(connection: Connection): void;
   onForwarding(connection: Connection): void;
   onConnectFailed(connection: Connection, target: Target, error: Error): void;
   onHoldExpired(connection: Connection): void;
@@ -21,23 +31,37 @@ export interface ConnectionOwner {
 }
 
 /**
- * One client's connection. Its first read is held until a member has accepted, so until
- * then it can be sent to any other member.
+ * One client's connection. What it sends is held until a member has accepted, so until then it can be
+ * sent to any other member. It is read meanwhile, so that nothing is sent for a client that has left.
  */
 export class Connection {
+  protocol: Protocol | undefined;
   readonly #owner: ConnectionOwner;
   readonly #client: Socket;
   readonly #requests: Pump;
+  readonly #acceptedMs = performance.now();
+  #stage: 'waiting' | 'forwarding' | 'closed' = 'waiting';
   #member: Socket | undefined;
   #target: Target | undefined;
   /** Ends the hold, and later a drain. */
   #timer: NodeJS.Timeout | undefined;
+  /** The number of checks since the first write that nothing has followed; undefined if there is none. */
+  #silentChecks: number | undefined;
 
   /** @param client an accepted socket that is still paused */
   constructor(client: Socket, owner: ConnectionOwner) {
     this.#owner = owner;
-    this.#requests = new Pump(owner.pool, owner.countSent, bytes => !this.#answerProbe(bytes));
+    const countSent = (bytes: number): void => {
+      this.#silentChecks ??= 0;
+      owner.countSent(bytes);
+    };
+    const onLost = (): void => this.#endUnlessPrompt();
+    this.#requests = new Pump(owner.pool, countSent, {
+      admits: bytes => this.#admits(bytes),
+      onFull: onLost,
+    });
     this.#client = readThrough(this.#requests, client).on('error', () => this.reset());
+    this.#client.once('end', onLost).resume();
     this.#timer = setTimeout(() => owner.onHoldExpired(this), HOLD_MS);
   }
 
@@ -47,7 +71,10 @@ export class Connection {
   }
 
   connect(target: Target): void {
-    const responses = new Pump(this.#owner.pool, this.#owner.countReceived);
+    const responses = new Pump(this.#owner.pool, bytes => {
+      this.#silentChecks = undefined;
+      this.#owner.countReceived(bytes);
+    });
     const member = dial(target, responses.onread);
     this.#member = member;
     this.#target = target;
@@ -78,16 +105,45 @@ export class Connection {
     this.#finish();
   }
 
-  /** Returns false unless the client is a gateway that is checking its endpoints. */
-  #answerProbe(firstBytes: Buffer): boolean {
-    if (!isProbe(firstBytes)) return false;
-    if (this.#member !== undefined) abort(this.#member);
-    this.#client.end(PROBE_REPLY, () => this.#client.destroy());
-    this.#finish();
+  /** Call it regularly. Returns true if the member has not answered a write since the last call but one. */
+  isUnanswered(): boolean {
+    return this.#silentChecks !== undefined && ++this.#silentChecks > 2;
+  }
+
+  /** Returns what has become of the writes to the member. */
+  checkDelivery(deliveryAt: (socket: Socket) => Delivery): Delivery {
+    const delivery = this.#member ? deliveryAt(this.#member) : 'acknowledged';
+    if (delivery === 'acknowledged') this.#silentChecks = undefined;
+    return delivery;
+  }
+
+  /** Returns false if the client is a gateway that is checking its endpoints. */
+  #admits(firstBytes: Buffer): boolean {
+    if (isProbe(firstBytes)) {
+      if (this.#member !== undefined) abort(this.#member);
+      this.#client.end(PROBE_REPLY, () => this.#client.destroy());
+      this.#finish();
+      return false;
+    }
+    this.protocol = protocolOf(firstBytes);
+    if (this.#stage === 'waiting') this.#owner.onFirstRead(this);
     return true;
   }
 
+  #endUnlessPrompt(): void {
+    if (this.#stage !== 'waiting') return;
+    const end = (): void => {
+      if (this.#stage === 'waiting') this.reset();
+    };
+    const leftMs = this.#acceptedMs + PROMPT_MS - performance.now();
+    clearTimeout(this.#timer);
+    if (leftMs <= 0) end();
+    // A connect may have succeeded while the process was busy, and timers run before its event.
+    else this.#timer = setTimeout(() => setImmediate(end), leftMs);
+  }
+
   #forward(member: Socket, responses: Pump): void {
+    this.#stage = 'forwarding';
     clearTimeout(this.#timer);
     this.#timer = undefined;
     const [client, requests] = [this.#client, this.#requests];
@@ -108,6 +164,8 @@ export class Connection {
   }
 
   #finish(): void {
+    this.#stage = 'closed';
+    this.#requests.dropHeld();
     clearTimeout(this.#timer);
     this.#target = undefined;
     this.#owner.onClosed(this);

@@ -2,9 +2,11 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { listenOn } from '../../base/net/listen.ts';
+import { startRepeating } from '../../base/util/pause.ts';
 import { Connection, type ConnectionOwner } from './connection.ts';
 import { connectionsWithinFileLimit } from './file-limit.ts';
 import { BufferPool } from './pump.ts';
+import { readDeliveries } from './silent-paths.ts';
 import { SOCKET_OPTIONS, type Target, Targets } from './targets.ts';
 
 export type { Target };
@@ -12,6 +14,8 @@ export type { Target };
 /** All clients reconnect at once after a failover, and a dropped SYN costs one a second. */
 const BACKLOG = 4_096;
 const WARNING_INTERVAL_MS = 60_000;
+/** A dead path is noticed after three of these. Go's clients give up after 10 s or more. */
+const DELIVERY_CHECK_MS = 1_500;
 
 interface Counters {
   accepted: number;
@@ -20,7 +24,7 @@ interface Counters {
   /** Closed because no member was available in time. */
   expired: number;
   connectFailures: number;
-  /** Closed by `disconnect` or `drain`. */
+  /** Closed by `disconnect` or `drain`, or because their path had died. */
   disconnected: number;
   /** From clients to members. */
   sentBytes: number;
@@ -61,6 +65,7 @@ export class Forwarder {
     countReceived: bytes => {
       this.#counters.receivedBytes += bytes;
     },
+    onFirstRead: connection => this.#dispatch(connection),
     onForwarding: connection => {
       this.#waiting.delete(connection);
       this.#forwarding.add(connection);
@@ -79,6 +84,7 @@ export class Forwarder {
       this.#forwarding.delete(connection);
     },
   };
+  #checking: AsyncDisposable | undefined;
   #limit: number;
   #nextWarningMs = 0;
 
@@ -98,6 +104,7 @@ export class Forwarder {
     }
     await listenOn(this.#server, host, port, BACKLOG);
     this.#server.on('error', error => this.#countRejection(errorText(error)));
+    this.#checking = startRepeating(() => this.#closeDeadPaths(), DELIVERY_CHECK_MS);
     return (this.#server.address() as AddressInfo).port;
   }
 
@@ -133,6 +140,7 @@ export class Forwarder {
   async close(): Promise<void> {
     this.#targets.replace([]);
     for (const connection of [...this.#waiting, ...this.#forwarding]) connection.reset();
+    await this.#checking?.[Symbol.asyncDispose]();
     if (this.#server.listening) await this.#server[Symbol.asyncDispose]();
   }
 
@@ -152,6 +160,23 @@ export class Forwarder {
     this.#dispatch(connection);
   }
 
+  async #closeDeadPaths(): Promise<void> {
+    const unanswered = [...this.#forwarding].filter(connection => connection.isUnanswered());
+    if (unanswered.length === 0) return;
+    try {
+      const deliveryAt = await readDeliveries();
+      const dead = unanswered.filter(each => each.checkDelivery(deliveryAt) === 'lost');
+      for (const connection of dead) this.#disconnect(connection);
+      if (dead.length > 0)
+        this.#logger.warn(
+          { closed: dead.length },
+          'closed connections whose path to a member has died',
+        );
+    } catch (error) {
+      this.#logger.debug({ reason: errorText(error) }, 'could not check for dead connections');
+    }
+  }
+
   #countRejection(reason: string): void {
     const rejected = ++this.#counters.rejected;
     if (performance.now() < this.#nextWarningMs) return;
@@ -166,7 +191,7 @@ export class Forwarder {
   #dispatch(connection: Connection): void {
     if (connection.target !== undefined && this.#targets.isUsable(connection.target)) return;
     connection.cancelConnect();
-    const target = this.#targets.next();
+    const target = this.#targets.next(connection.protocol);
     if (target !== undefined) connection.connect(target);
   }
 

@@ -1,7 +1,10 @@
 import { once } from 'node:events';
+import { isIP, type Socket } from 'node:net';
+import { connect as connectTls } from 'node:tls';
 import { systemCode } from '../../base/errors/errors.ts';
 import type { TlsClientOptions } from '../../base/tls/tls-context.ts';
-import { type Address, dial, dialTls } from './targets.ts';
+import { TLS_HANDSHAKE } from './protocol.ts';
+import { type Address, dial } from './targets.ts';
 
 /*
  * How gateways recognize each other behind any load balancer. A probe is a valid HTTP/2 connection with
@@ -10,7 +13,6 @@ import { type Address, dial, dialTls } from './targets.ts';
 
 /** The mark with TLS, whose ClientHello lists the protocols in clear text. */
 const PROTOCOL = 'etcd-syncer-gateway-probe';
-const TLS_HANDSHAKE = 0x16;
 /** The mark without TLS: HTTP/2's preface, and a SETTINGS frame with an unassigned setting. */
 const PREFACE = Buffer.from(
   'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\x06\x04\0\0\0\0\0\xfe\x7cgate',
@@ -27,13 +29,20 @@ export function isProbe(firstBytes: Buffer): boolean {
     : firstBytes.equals(PREFACE);
 }
 
+interface ProbeOptions {
+  /** `host` is what the server's certificate must name. */
+  readonly tls?: (TlsClientOptions & { readonly host: string }) | undefined;
+  readonly onConnect?: () => void;
+  readonly signal: AbortSignal;
+}
+
 /** Rejects if nothing at the address responds. */
 export async function isGatewayAt(
   address: Address,
-  tls: TlsClientOptions | undefined,
-  signal: AbortSignal,
+  { tls, onConnect, signal }: ProbeOptions,
 ): Promise<boolean> {
-  const socket = tls === undefined ? dial(address) : dialTls(address, tls, ['h2', PROTOCOL]);
+  const plain = dial(address).once('connect', () => onConnect?.());
+  const socket = tls === undefined ? plain : startTls(plain, tls);
   const giveUp = (): void => void socket.destroy(new Error('no response'));
   // An error after the response changes nothing.
   socket.on('error', () => undefined).on('end', giveUp);
@@ -51,4 +60,9 @@ export async function isGatewayAt(
     if (systemCode(error) === PROBE_REPLY_CODE) return true;
     throw error;
   }
+}
+
+function startTls(socket: Socket, tls: NonNullable<ProbeOptions['tls']>): Socket {
+  const servername = isIP(tls.host) ? undefined : tls.host;
+  return connectTls({ socket, servername, ...tls, ALPNProtocols: ['h2', PROTOCOL] });
 }

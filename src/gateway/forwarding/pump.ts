@@ -4,9 +4,15 @@ import { type OnReadOpts, Socket } from 'node:net';
 const SMALL_BYTES = 2 * 1024;
 const LARGE_BYTES = 64 * 1024;
 const LARGE_BUFFERS = 128;
+/** What a client may send before a member has accepted. A handshake fits into the free part. */
+const HELD_BYTES = { free: 4 * 1024, each: 2 * 1024 * 1024, all: 16 * 1024 * 1024 };
+/** The memory that a held read takes besides its bytes. */
+const READ_OVERHEAD_BYTES = 128;
 
 /** A fixed number of large buffers, which pumps borrow during a bulk transfer. */
 export class BufferPool {
+  /** The bytes that all pumps are holding beyond their free part. */
+  heldBytes = 0;
   readonly #free: Buffer[] = Array.from({ length: LARGE_BUFFERS }, () =>
     Buffer.allocUnsafeSlow(LARGE_BYTES),
   );
@@ -18,6 +24,14 @@ export class BufferPool {
   giveBack(buffer: Buffer): void {
     this.#free.push(buffer);
   }
+}
+
+/** For the direction that is read before its receiver is connected. */
+export interface HoldListener {
+  /** Sees the first read. If it returns false, nothing is forwarded. */
+  readonly admits: (firstBytes: Buffer) => boolean;
+  /** The pump has stopped reading, and so would not see the end of the connection. */
+  readonly onFull: () => void;
 }
 
 /**
@@ -34,31 +48,39 @@ export class Pump {
   readonly #pool: BufferPool;
   readonly #count: (bytes: number) => void;
   #large: Buffer | undefined;
-  #admits: ((firstBytes: Buffer) => boolean) | undefined;
-  /** The length of a read that waits in the small buffer for `start`. */
-  #heldBytes = 0;
+  readonly #listener: HoldListener | undefined;
+  #isAdmitted: boolean;
+  /** The reads that wait for `start`, and the memory that they take. */
+  #held: { readonly reads: Buffer[]; bytes: number } | undefined;
   #from!: Socket;
   #to: Socket | undefined;
 
-  /** @param admits sees the first read. If it returns false, nothing is forwarded. */
-  constructor(
-    pool: BufferPool,
-    count: (bytes: number) => void,
-    admits?: (firstBytes: Buffer) => boolean,
-  ) {
+  constructor(pool: BufferPool, count: (bytes: number) => void, listener?: HoldListener) {
     this.#count = count;
     this.#pool = pool;
-    this.#admits = admits;
+    this.#listener = listener;
+    this.#isAdmitted = listener === undefined;
   }
 
   start(from: Socket, to: Socket): void {
     this.#from = from;
     this.#to = to;
+    if (this.#held !== undefined) {
+      const bytes = Buffer.concat(this.#held.reads.splice(0));
+      this.#count(bytes.length);
+      from.pause();
+      to.write(bytes, () => {
+        this.dropHeld();
+        from.resume();
+      });
+    }
     if (from.readableEnded) to.end();
     else from.on('end', () => to.end());
-    if (this.#heldBytes === 0) return;
-    this.#count(this.#heldBytes);
-    to.write(this.#small.subarray(0, this.#heldBytes), () => from.resume());
+  }
+
+  dropHeld(): void {
+    this.#pool.heldBytes -= beyondFree(this.#held?.bytes ?? 0);
+    this.#held = undefined;
   }
 
   /** Must be called once both sockets are closed. */
@@ -69,11 +91,21 @@ export class Pump {
 
   /** Returns false to stop reading. */
   #read(length: number, buffer: Uint8Array): boolean {
-    if (this.#admits?.(this.#small.subarray(0, length)) === false) return false;
-    this.#admits = undefined;
-    if (this.#to !== undefined) return this.#forward(this.#to, length, buffer);
-    this.#heldBytes = length;
-    return false;
+    this.#isAdmitted ||= this.#listener?.admits(this.#small.subarray(0, length)) === true;
+    if (!this.#isAdmitted) return false;
+    return this.#to === undefined ? this.#hold(length) : this.#forward(this.#to, length, buffer);
+  }
+
+  #hold(length: number): boolean {
+    this.#held ??= { reads: [], bytes: 0 };
+    const held = this.#held;
+    const before = beyondFree(held.bytes);
+    held.reads.push(Buffer.copyBytesFrom(this.#small, 0, length));
+    held.bytes += length + READ_OVERHEAD_BYTES;
+    this.#pool.heldBytes += beyondFree(held.bytes) - before;
+    const limit = this.#pool.heldBytes < HELD_BYTES.all ? HELD_BYTES.each : HELD_BYTES.free;
+    if (held.bytes > limit) this.#listener?.onFull();
+    return held.bytes <= limit;
   }
 
   #forward(to: Socket, length: number, buffer: Uint8Array): boolean {
@@ -90,6 +122,10 @@ export class Pump {
     const isQueued = to.writableLength > 0;
     return !isQueued;
   }
+}
+
+function beyondFree(heldBytes: number): number {
+  return Math.max(0, heldBytes - HELD_BYTES.free);
 }
 
 /**

@@ -1,9 +1,8 @@
-import { connect, isIP, type OnReadOpts, type Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { connect, type OnReadOpts, type Socket } from 'node:net';
 import { errorText } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
-import { closeIfRetracted, lookupRotated } from '../../base/net/lookup.ts';
-import type { TlsClientOptions } from '../../base/tls/tls-context.ts';
+import { lookup } from '../../base/net/lookup.ts';
+import type { Protocol } from './protocol.ts';
 
 /** Leaves time for the kernel to repeat a lost SYN once. */
 export const CONNECT_TIMEOUT_MS = 1_500;
@@ -17,6 +16,9 @@ export const SOCKET_OPTIONS = {
   keepAliveInitialDelay: 30_000,
 } as const;
 
+/** An idle client cannot tell that the path behind the gateway has died, so the gateway must. */
+const MEMBER_KEEPALIVE_MS = 5_000;
+
 export interface Address {
   readonly host: string;
   readonly port: number;
@@ -25,6 +27,8 @@ export interface Address {
 /** A member's client address. */
 export interface Target extends Address {
   readonly cluster: string;
+  /** What the port was found to serve. One that serves gRPC usually serves JSON too. */
+  readonly protocol?: Protocol | undefined;
 }
 
 export function isSameTarget(a: Target, b: Target): boolean {
@@ -37,8 +41,8 @@ function keyOf({ cluster, host, port }: Target): string {
 
 /** The socket emits an error if it does not connect in time. */
 export function dial({ host, port }: Address, onread?: OnReadOpts): Socket {
-  const socket = connect({ host, port, lookup: lookupRotated, onread, ...SOCKET_OPTIONS });
-  closeIfRetracted(socket, host);
+  const options = { ...SOCKET_OPTIONS, keepAliveInitialDelay: MEMBER_KEEPALIVE_MS };
+  const socket = connect({ host, port, lookup, onread, ...options });
   const timer = setTimeout(
     () => socket.destroy(new Error(`no connection within ${CONNECT_TIMEOUT_MS} ms`)),
     CONNECT_TIMEOUT_MS,
@@ -48,12 +52,6 @@ export function dial({ host, port }: Address, onread?: OnReadOpts): Socket {
     socket.off('connect', settled).off('close', settled);
   };
   return socket.on('connect', settled).on('close', settled);
-}
-
-export function dialTls(address: Address, tls: TlsClientOptions, protocols: string[]): Socket {
-  const { host } = address;
-  const names = { host, servername: isIP(host) ? undefined : host };
-  return connectTls({ socket: dial(address), ...names, ...tls, ALPNProtocols: protocols });
 }
 
 /**
@@ -84,8 +82,13 @@ export class Targets {
     return this.#targets.has(key) && !this.#probes.has(key);
   }
 
-  next(): Target | undefined {
-    const usable = [...this.#targets.values()].filter(target => this.isUsable(target));
+  /** If the members have separate ports for JSON, a connection waits until its protocol is known. */
+  next(protocol?: Protocol): Target | undefined {
+    const all = [...this.#targets.values()];
+    const isSplit = all.some(each => each.protocol !== all[0]?.protocol);
+    const usable = all.filter(
+      each => this.isUsable(each) && (!isSplit || each.protocol === protocol),
+    );
     return usable.length === 0 ? undefined : usable[this.#turn++ % usable.length];
   }
 

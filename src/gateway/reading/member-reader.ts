@@ -1,283 +1,276 @@
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
-import type { TlsSource } from '../../base/tls/tls.ts';
+import type { Logger } from '../../base/logger.ts';
 import { backoffMs } from '../../base/util/backoff.ts';
+import { Condition } from '../../base/util/condition.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
-import { askEndpoint } from '../../clusters/ask-endpoint.ts';
-import { connectToMember } from '../../clusters/member-client.ts';
-import type { ClusterView, PairSide } from '../../clusters/primary/decide.ts';
+import { pause } from '../../base/util/pause.ts';
+import type { ClusterView } from '../../clusters/primary/decide.ts';
 import { readClusterView } from '../../clusters/primary/read.ts';
 import { primaryPrefix } from '../../clusters/primary/record.ts';
 import { LOGIN_RETRY_MS, type TokenOptions } from '../../etcd/client/auth-token.ts';
 import { clusterMismatch } from '../../etcd/client/cluster-identity.ts';
-import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
-import { isDeadlineExceeded, isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
+import {
+  type Identity,
+  identifyMember,
+  isLeaderless,
+  logIn,
+  type MemberAccess,
+  type MemberClient,
+} from './member-api.ts';
+import { isHealthy, type MemberState, rejectsGateway, stateAfter } from './member-state.ts';
 import type { Advertised } from './members.ts';
+import { PathWatch } from './path-watch.ts';
 
 /** The time between two full reads, which involve the leader, and so prove the member's health. */
 const READ_MS = 5_000;
+/** Each response names its cluster, so another server at this address is noticed within this time. */
+const IDLE_MS = 1_000;
 /** A promotion ends shortly after its record is written, so each poll is then a full read. */
 const AFTER_CHANGE_MS = 10_000;
-const RECONNECT_MS = 1_000;
-const DEADLINE_MS = 3_000;
-/** A busy member is slow to hash a password, and a second attempt would only add to its load. */
-const LOGIN_MS = 20_000;
+const RETRY_MS = 200;
 const LOGIN_BACKOFF = { firstMs: 1_000, maxMs: LOGIN_RETRY_MS };
-/** Leaves time to correct a login. Without one, a cluster that becomes a mirror's standby looks unchanged. */
-export const UNCONFIRMED_MS = 60 * 60_000;
 const MAX_RECORDS = 1_000;
-const REFUSED_LOGIN = /_(UNAUTHORISED|PERMISSION)$|^CONFIG_FILE$/;
+const MAX_POLLED_PAIRS = 16;
 
 export interface Reading {
   readonly view: ClusterView;
   readonly startedMs: number;
-  readonly memberId: bigint;
   /** Of the voting members. */
   readonly advertised: readonly Advertised[];
 }
 
-export interface MemberReaderOptions {
-  readonly side: PairSide;
-  readonly tls: TlsSource;
+export interface MemberReaderOptions extends MemberAccess {
   readonly checkpointPrefix: string;
+  /** True to look for pairs under longer prefixes too. */
+  readonly readsNested: boolean;
   readonly login: () => TokenOptions;
-  /** Throws if the URL must not be used. */
-  readonly checkUrl: (url: string) => Promise<void>;
-  readonly leadsToGateway: (url: string) => boolean;
+  /** Throws if the address must not be used. */
+  readonly checkAddress: (url: string, address: string) => Promise<void>;
   /** The only cluster that may receive the login. */
   readonly clusterId: () => bigint | undefined;
-  /** True if the other cluster can be read, and is this one's standby. */
-  readonly isFollowed: (clusterId: bigint) => boolean;
+  /** What an earlier process found at this address. */
+  readonly identity?: Identity | undefined;
   readonly onChange: () => void;
+  readonly logger: Logger;
 }
 
-/** Reads one endpoint in the background, so that it delays no other. */
+/** The login that the member has rejected last, and when to try it again. */
+interface Rejection {
+  readonly error: SyncerError;
+  readonly login: string;
+  readonly count: number;
+  readonly retryMs: number;
+}
+
+/**
+ * Reads one address in the background, so that it delays no other. Each attempt identifies the server,
+ * logs in, and reads until something fails. member-state.ts describes the results.
+ */
 export class MemberReader implements AsyncDisposable {
   readonly url: string;
-  /** undefined while the endpoint does not respond. */
-  clusterId: bigint | undefined;
+  readonly address: string;
+  readonly path: PathWatch;
+  state: MemberState = { name: 'untried' };
+  /** When the member last became healthy, or stopped being so. */
+  sinceMs = performance.now();
+  /** The last one that it has told. */
+  identity: Identity | undefined;
   /** The last successful one. */
   reading: Reading | undefined;
-  /** Why the last attempt failed. */
-  error: SyncerError | undefined;
-  isHealthy = false;
-  /** When `isHealthy` last changed. */
-  sinceMs = performance.now();
   readonly #options: MemberReaderOptions;
   readonly #stopped = new AbortController();
-  #running: Promise<void> | undefined;
-  #client: EtcdClient | undefined;
-  #records: string | undefined;
-  #changedMs = Number.NEGATIVE_INFINITY;
-  #retryMs = 0;
-  #wasAdmitted = false;
-  /** When its role was last known. Cleared if contact is lost, since it may return as a standby. */
-  #confirmed: { readonly term: number | undefined; readonly atMs: number } | undefined;
-  #isLoggedIn = false;
-  #refusals = { count: 0, untilMs: 0 };
-  #lastLogin: string | undefined;
+  readonly #woken = new Condition();
+  readonly #running: Promise<void>;
+  #poll: 'idle' | 'requested' | 'busy' = 'busy';
+  #rejection: Rejection | undefined;
 
-  constructor(url: string, options: MemberReaderOptions) {
-    this.url = url;
+  constructor(options: MemberReaderOptions) {
+    this.url = options.url;
+    this.address = options.address;
+    this.identity = options.identity;
     this.#options = options;
-  }
-
-  get isUntried(): boolean {
-    return this.reading === undefined && this.error === undefined;
-  }
-
-  /** True if the member has responded, and its first reading is only late. */
-  get isSlow(): boolean {
-    if (!this.#wasAdmitted || this.reading !== undefined) return false;
-    return this.error === undefined || isDeadlineExceeded(this.error);
-  }
-
-  /** True if the member has kept responding since it was read, but its reads now time out. */
-  get isOverloaded(): boolean {
-    return (
-      this.reading !== undefined && this.#confirmed !== undefined && isDeadlineExceeded(this.error)
-    );
+    this.path = new PathWatch(options, () => this.identity, options.logger);
+    this.#running = this.#run();
   }
 
   get canPoll(): boolean {
-    return this.#isLoggedIn && this.#running === undefined;
+    return this.state.name === 'readable' && this.#poll === 'idle';
   }
 
-  /** Starts the requests that are due, unless earlier ones are still in flight. */
-  tick(isPolled: boolean): void {
-    if (this.#running !== undefined || !(isPolled || this.#isDue)) return;
-    const { signal } = this.#stopped;
-    this.#running = orAborted(this.#step(isPolled, signal), signal)
-      .catch(error => this.#fail(toSyncerError(error)))
-      .finally(() => {
-        this.#running = undefined;
-      });
+  /** Has the member's own copy of the records checked for a change. */
+  requestPoll(): void {
+    this.#poll = 'requested';
+    this.#woken.notify();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     this.#stopped.abort();
-    this.#disconnect();
-    await this.#running;
+    await Promise.all([this.#running, this.path[Symbol.asyncDispose]()]);
   }
 
-  get #isDue(): boolean {
-    if (this.#client !== undefined)
-      return this.#isReadDue(false) || this.#options.leadsToGateway(this.url);
-    return this.#mayLogIn || performance.now() >= this.#retryMs;
-  }
-
-  get #mayLogIn(): boolean {
-    const isOwn = this.clusterId !== undefined && this.clusterId === this.#options.clusterId();
-    return isOwn && performance.now() >= this.#refusals.untilMs;
-  }
-
-  async #step(isPolled: boolean, signal: AbortSignal): Promise<void> {
-    if (this.#client === undefined) await this.#options.checkUrl(this.url);
-    if (this.#options.leadsToGateway(this.url)) {
-      const text = `${this.url} leads to a gateway, so connections could loop: list the cluster's members instead`;
-      throw new SyncerError('CONFIG_INVALID', text);
-    }
-    this.#client ??= await this.#connect(signal);
-    if (this.#client === undefined) return;
-    const client = this.#isLoggedIn ? this.#client : await this.#logIn(this.#client);
-    if (this.#records === undefined || isPolled) await this.#pollRecords(client);
-    if (this.#isReadDue(isPolled)) await this.#read(client);
-  }
-
-  /** Replaces the client by one with its token, and with the deadline for reads. */
-  async #logIn(client: EtcdClient): Promise<EtcdClient> {
-    await client.isAuthEnabled();
-    this.#client = client.onNewConnection(this.url, { deadlineMs: DEADLINE_MS });
-    this.#isLoggedIn = true;
-    client.close();
-    return this.#client;
-  }
-
-  /** Returns undefined unless the endpoint may be given the login. */
-  async #connect(signal: AbortSignal): Promise<EtcdClient | undefined> {
-    const { side, tls, login } = this.#options;
-    this.#noticeNewLogin();
-    const isRefused = performance.now() < this.#refusals.untilMs;
-    const answer = await askEndpoint(this.url, { side, tls, signal, requiresLeader: isRefused });
-    this.clusterId = answer.clusterId;
-    if (this.reading?.view.clusterId !== this.clusterId) this.reading = undefined;
-    if (this.#refusals.count > 0) this.#checkRoleWithoutLogin(answer.clusterId, answer.term);
-    if (this.#mayLogIn) {
-      this.#wasAdmitted = true;
-      const calls = { side, usesHttp2: true, waitsForLeader: true, deadlineMs: LOGIN_MS };
-      return connectToMember(this.url, tls, { ...login(), ...calls });
-    }
-    // The gateway's own login is no reason to keep clients from a member that has a leader.
-    this.#setHealthy(isRefused && this.reading !== undefined && this.#confirmed !== undefined);
-    this.#retryMs = performance.now() + READ_MS;
-    return undefined;
-  }
-
-  /** A corrected password need not wait for the backoff that the wrong one has caused. */
-  #noticeNewLogin(): void {
-    const before = this.#lastLogin;
+  async #run(): Promise<void> {
+    const { signal } = this.#stopped;
     try {
-      const { user, password } = this.#options.login();
-      this.#lastLogin = `${user}:${password}`;
+      for (;;) {
+        this.#enter(await orAborted(this.#attempt(signal), signal));
+        await this.#waitForRetry(signal);
+      }
     } catch (error) {
-      // The attempt to log in reports it.
-      this.#lastLogin = errorText(error);
+      if (!signal.aborted) throw error;
     }
-    if (this.#lastLogin !== before) this.#refusals.untilMs = 0;
   }
 
-  /** A cluster cannot become a replica's standby without a new term. */
-  #checkRoleWithoutLogin(clusterId: bigint, term: number): void {
-    const nowMs = performance.now();
-    if (this.#options.isFollowed(clusterId)) this.#confirmed = { term, atMs: nowMs };
-    if (this.#confirmed?.term === term && nowMs - this.#confirmed.atMs < UNCONFIRMED_MS) return;
-    this.#confirmed = undefined;
-    this.#setHealthy(false);
+  /** Returns the state in which the attempt has ended. */
+  async #attempt(signal: AbortSignal): Promise<MemberState> {
+    const options = this.#options;
+    let identity: Identity;
+    try {
+      await options.checkAddress(this.url, this.address);
+      this.path.refuseLoop();
+      const requiresLeader = this.#rejection !== undefined;
+      identity = await identifyMember(options, { requiresLeader, signal });
+      this.identity = identity;
+    } catch (error) {
+      return stateAfter(toSyncerError(error), 'identifying');
+    }
+    if (identity.clusterId !== options.clusterId()) return { name: 'foreign' };
+    if (this.#rejection && !this.#mayRetry(this.#rejection))
+      return { name: 'login rejected', error: this.#rejection.error };
+    try {
+      using client = await logIn(options, identity.protocol, options.login());
+      return await orAborted(this.#keepReading(client, identity, signal), signal);
+    } catch (cause) {
+      const state = stateAfter(toSyncerError(cause), 'reading');
+      if (state.name === 'login rejected') this.#recordRejection(state.error);
+      return state;
+    }
   }
 
-  async #pollRecords(client: EtcdClient): Promise<void> {
-    const { header, kvs } = await client.range({
-      ...keysUnder(primaryPrefix(this.#options.checkpointPrefix)),
-      serializable: true,
-      keys_only: true,
-      limit: MAX_RECORDS,
+  async #waitForRetry(signal: AbortSignal): Promise<void> {
+    const { name, error } = this.state;
+    // A proxy would otherwise get a login for each attempt.
+    if (error?.code === 'CONFIG_INVALID') return await pause(LOGIN_RETRY_MS, signal);
+    if (name !== 'foreign')
+      return await pause(rejectsGateway(this.state) ? IDLE_MS : RETRY_MS, signal);
+    const isOwn = (): boolean => this.identity?.clusterId === this.#options.clusterId();
+    for (let waitedMs = 0; waitedMs < READ_MS && !isOwn(); waitedMs += RETRY_MS / 4)
+      await pause(RETRY_MS / 4, signal);
+  }
+
+  /** Ends only with an error. The token ends with it: a restored member would wait forever for the raft index in it. */
+  async #keepReading(
+    client: MemberClient,
+    { clusterId }: Identity,
+    signal: AbortSignal,
+  ): Promise<never> {
+    let records: string | undefined;
+    let changedMs = Number.NEGATIVE_INFINITY;
+    for (let isPolled = false; ; isPolled = await this.#waitForPoll(signal)) {
+      try {
+        this.path.refuseLoop();
+        this.#requireCluster(this.path.takeNewClusterId() ?? clusterId, clusterId);
+        const before = records;
+        records = await this.#pollRecords(client, clusterId);
+        if (records !== (before ?? records)) changedMs = performance.now();
+        if (before === undefined || this.#isReadDue(changedMs, isPolled))
+          await this.#read(client, clusterId);
+      } catch (error) {
+        // The login outlasts an election.
+        if (!isLeaderless(error)) throw error;
+        this.#enter({ name: 'leaderless', error: toSyncerError(error) });
+      }
+    }
+  }
+
+  /** Returns false if no poll was requested in time. */
+  async #waitForPoll(signal: AbortSignal): Promise<boolean> {
+    const isUnsettled =
+      this.state.name !== 'readable' ||
+      this.reading?.view.follows.some(({ state }) => state === 'promoting');
+    const timeoutMs = isUnsettled ? RETRY_MS : IDLE_MS;
+    this.#poll = 'idle';
+    const isPolled = await this.#woken.until(() => this.#poll === 'requested', {
+      signal,
+      timeoutMs,
     });
-    this.#requireCluster(toId(header?.cluster_id));
-    const records = kvs.map(row => row.mod_revision).join();
-    if (records !== (this.#records ?? records)) this.#changedMs = performance.now();
-    this.#records = records;
+    this.#poll = 'busy';
+    return isPolled;
   }
 
-  #isReadDue(isPolled: boolean): boolean {
-    if (this.reading === undefined || this.error !== undefined) return true;
+  /** Returns a text that changes with the records of any pair. */
+  async #pollRecords(client: MemberClient, clusterId: bigint): Promise<string> {
+    const known = this.reading?.view.pairs?.keys() ?? [];
+    const prefixes = [...new Set([this.#options.checkpointPrefix, ...known])];
+    const poll = async (prefix: string): Promise<readonly unknown[]> => {
+      const { header, kvs } = await client.range({
+        ...keysUnder(primaryPrefix(prefix)),
+        serializable: true,
+        keys_only: true,
+        limit: MAX_RECORDS,
+      });
+      this.#requireCluster(toId(header?.cluster_id), clusterId);
+      return kvs.map(row => row.mod_revision);
+    };
+    return (await Promise.all(prefixes.slice(0, MAX_POLLED_PAIRS).map(poll))).flat().join();
+  }
+
+  #isReadDue(changedMs: number, isPolled: boolean): boolean {
+    if (this.reading === undefined || this.state.name !== 'readable') return true;
     const { view, startedMs } = this.reading;
     const nowMs = performance.now();
-    if (startedMs < this.#changedMs || nowMs - startedMs >= READ_MS) return true;
-    const hasChanged = isPolled && nowMs - this.#changedMs < AFTER_CHANGE_MS;
+    if (startedMs <= changedMs || nowMs - startedMs >= READ_MS) return true;
+    const hasChanged = isPolled && nowMs - changedMs < AFTER_CHANGE_MS;
     return view.follows.some(({ state }) => hasChanged || state === 'promoting');
   }
 
-  async #read(client: EtcdClient): Promise<void> {
+  async #read(client: MemberClient, clusterId: bigint): Promise<void> {
+    const { checkpointPrefix, readsNested } = this.#options;
     const startedMs = performance.now();
-    const { header, members } = await client.memberList();
+    const { members } = await client.memberList();
     if (members.some(({ ID }) => toId(ID) === 0n)) {
       const text = `${this.url} is a proxy, which hides whether its cluster is a standby: list the members instead`;
       throw new SyncerError('CONFIG_INVALID', text);
     }
-    const view = await readClusterView(client, this.#options.checkpointPrefix, members);
-    this.#requireCluster(view.clusterId);
+    const view = await readClusterView(client, checkpointPrefix, { members, readsNested });
+    this.#requireCluster(view.clusterId, clusterId);
     const advertised = members
       .filter(each => !each.isLearner)
       .map(each => ({ clientUrls: each.clientURLs ?? [], peerUrls: each.peerURLs ?? [] }));
-    this.reading = { view, startedMs, memberId: toId(header?.member_id), advertised };
-    this.error = undefined;
-    this.#confirmed = { term: view.term, atMs: startedMs };
-    this.#refusals = { count: 0, untilMs: 0 };
-    this.#setHealthy(true);
+    this.reading = { view, startedMs, advertised };
+    this.#rejection = undefined;
+    this.#enter({ name: 'readable' });
   }
 
-  #requireCluster(found: bigint): void {
-    if (found !== this.clusterId)
-      throw clusterMismatch(this.url, found, this.clusterId ?? 0n, this.#options.side);
+  #requireCluster(found: bigint, expected: bigint): void {
+    if (found !== expected) throw clusterMismatch(this.url, found, expected, this.#options.side);
   }
 
-  #fail(error: SyncerError): void {
-    const nowMs = performance.now();
-    this.error = error;
-    const isRefused = REFUSED_LOGIN.test(error.code);
-    const isElecting = ['no leader', 'leader changed'].some(text => isEtcdError(error, text));
-    if (isRefused) {
-      const count = this.#refusals.count + 1;
-      this.#refusals = { count, untilMs: nowMs + backoffMs(count, LOGIN_BACKOFF) };
-      this.#disconnect();
-    } else if (!isElecting || this.#client === undefined) {
-      if (this.#client === undefined || !isDeadlineExceeded(error)) {
-        this.clusterId = undefined;
-        this.#confirmed = undefined;
-      }
-      // This drops the token too. A restored member would wait forever for the raft index in it.
-      this.#disconnect();
-      this.#retryMs = nowMs + retryDelayMs(error);
+  #recordRejection(error: SyncerError): void {
+    const count = (this.#rejection?.count ?? 0) + 1;
+    const retryMs = performance.now() + backoffMs(count, LOGIN_BACKOFF);
+    this.#rejection = { error, login: this.#describeLogin(), count, retryMs };
+  }
+
+  /** A corrected password need not wait for the backoff that the wrong one has caused. */
+  #mayRetry({ login, retryMs }: Rejection): boolean {
+    return performance.now() >= retryMs || login !== this.#describeLogin();
+  }
+
+  #describeLogin(): string {
+    try {
+      const { user, password } = this.#options.login();
+      return `${user}:${password}`;
+    } catch (error) {
+      // The attempt to log in reports it.
+      return errorText(error);
     }
-    this.#setHealthy(isRefused && this.isHealthy);
   }
 
-  #setHealthy(isHealthy: boolean): void {
-    if (isHealthy !== this.isHealthy) this.sinceMs = performance.now();
-    this.isHealthy = isHealthy;
+  #enter(state: MemberState): void {
+    if (isHealthy(state) !== isHealthy(this.state)) this.sinceMs = performance.now();
+    this.state = state;
     this.#options.onChange();
   }
-
-  #disconnect(): void {
-    this.#client?.close();
-    this.#client = undefined;
-    this.#isLoggedIn = false;
-  }
-}
-
-function retryDelayMs(error: SyncerError): number {
-  // A proxy would otherwise get a login for each attempt.
-  if (error.code === 'CONFIG_INVALID') return LOGIN_RETRY_MS;
-  return isDeadlineExceeded(error) ? 0 : RECONNECT_MS;
 }

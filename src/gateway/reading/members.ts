@@ -45,27 +45,28 @@ function isAlike(one: URL, other: URL): boolean {
   );
 }
 
-export interface HealthyPath {
-  readonly url: string;
-  readonly memberId: bigint;
+export interface HealthyPath<Path> {
+  readonly path: Path;
+  /** Equal for the paths that lead to the same port of one member. */
+  readonly member: string;
   readonly sinceMs: number;
 }
 
-/** Uses one URL for each member: the first that works, and an earlier one again once that is stable. */
-export class PathChoice {
-  readonly #members = new Map<bigint, { url: string; readonly damper: ReturnDamper }>();
+/** Uses one path for each member: the first that works, and an earlier one again once that is stable. */
+export class PathChoice<Path> {
+  readonly #members = new Map<string, { path: Path; readonly damper: ReturnDamper }>();
 
   /** @param paths in order of preference */
-  choose(paths: readonly HealthyPath[], nowMs: number): readonly string[] {
-    const best = paths.filter(path => path === paths.find(each => each.memberId === path.memberId));
-    return best.map(({ url, memberId, sinceMs }) => {
-      const used = this.#members.get(memberId) ?? { url, damper: new ReturnDamper() };
-      this.#members.set(memberId, used);
-      const current = paths.find(path => path.url === used.url && path.memberId === memberId);
+  choose(paths: readonly HealthyPath<Path>[], nowMs: number): readonly Path[] {
+    const best = paths.filter(path => path === paths.find(each => each.member === path.member));
+    return best.map(({ path, member, sinceMs }) => {
+      const used = this.#members.get(member) ?? { path, damper: new ReturnDamper() };
+      this.#members.set(member, used);
+      const current = paths.find(each => each.path === used.path && each.member === member);
       if (current === undefined) used.damper.left(nowMs);
       const isDamped = current !== undefined && sinceMs - current.sinceMs > TOGETHER_MS;
-      if (!isDamped || used.damper.tryReturn(sinceMs, nowMs)) used.url = url;
-      return used.url;
+      if (!isDamped || used.damper.tryReturn(sinceMs, nowMs)) used.path = path;
+      return used.path;
     });
   }
 }

@@ -26,7 +26,7 @@ test.each([
       throw new SyncerError('DEST_UNREACHABLE', COMPACTED, { etcd: COMPACTED });
     return { header, kvs: ROWS.filter(row => row.key.includes(name)) };
   };
-  const view = await readClusterView({ range } as unknown as EtcdClient, 'p/', []);
+  const view = await readClusterView({ range } as unknown as EtcdClient, 'p/', { members: [] });
   expect(view).toMatchObject({ clusterId: B, records: [{ epoch: 5 }] });
   expect(fetched).toEqual(expected);
 });

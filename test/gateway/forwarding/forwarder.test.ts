@@ -3,13 +3,19 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
+import { connect as connectTls } from 'node:tls';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { createLogger } from '../../../src/base/logger.ts';
 import { resolver } from '../../../src/base/net/lookup.ts';
 import { clientOptions } from '../../../src/base/tls/tls-context.ts';
-import { HOLD_MS } from '../../../src/gateway/forwarding/connection.ts';
-import { Forwarder, type Target } from '../../../src/gateway/forwarding/forwarder.ts';
+import { HOLD_MS, PROMPT_MS } from '../../../src/gateway/forwarding/connection.ts';
+import {
+  Forwarder,
+  type ForwarderStats,
+  type Target,
+} from '../../../src/gateway/forwarding/forwarder.ts';
 import { isGatewayAt } from '../../../src/gateway/forwarding/loop-probe.ts';
+import { protocolOf } from '../../../src/gateway/forwarding/protocol.ts';
 import { CONNECT_TIMEOUT_MS } from '../../../src/gateway/forwarding/targets.ts';
 import { useFakeClock } from '../../kit/clock.ts';
 import { until } from '../../kit/until.ts';
@@ -89,6 +95,11 @@ function unsentBytes({ target }: Member): number {
     .map(line => line.trim().split(/ +/))
     .filter(fields => fields[2] === remote)
     .reduce((sum, fields) => sum + Number.parseInt(fields[4] ?? '', 16), 0);
+}
+
+/** The answer to a probe shows that the earlier connections have been read. */
+async function untilRead(port: number, signal: AbortSignal): Promise<void> {
+  await isGatewayAt({ host, port }, { signal });
 }
 
 function seededBytes(seed: number, outputLength: number): Buffer {
@@ -234,7 +245,7 @@ test('rejects connections over the limit, and warns once', async () => {
 
 test.for([
   ['without', undefined],
-  ['with', clientOptions()],
+  ['with', { ...clientOptions(), host }],
 ] as const)(
   'answers a probe %s TLS, whether it holds, forwards or loops',
   async ([, tls], { signal }) => {
@@ -243,7 +254,7 @@ test.for([
     for (const targets of [[], [target], [{ ...target, port }]]) {
       await until(() => forwarder.stats().open === 0, 'the last probe to be closed');
       forwarder.setTargets(targets);
-      expect(await isGatewayAt({ host, port }, tls, signal)).toBe(true);
+      expect(await isGatewayAt({ host, port }, { tls, signal })).toBe(true);
     }
   },
 );
@@ -251,24 +262,96 @@ test.for([
 test('a probe takes neither a member nor a failure for a gateway', async ({ signal }) => {
   const member = await startMember('member');
   const closing = await startMember('closing', socket => socket.resume().end());
-  expect(await isGatewayAt(member.target, undefined, signal)).toBe(false);
-  await expect(isGatewayAt(closing.target, undefined, signal)).rejects.toThrow('no response');
+  expect(await isGatewayAt(member.target, { signal })).toBe(false);
+  await expect(isGatewayAt(closing.target, { signal })).rejects.toThrow('no response');
   closing.server.close();
   for (const { target } of [member, closing])
-    await expect(isGatewayAt(target, clientOptions(), signal)).rejects.toThrow();
+    await expect(
+      isGatewayAt(target, { tls: { ...clientOptions(), host }, signal }),
+    ).rejects.toThrow();
 });
 
-test.for([0, 5, 10_000])(
-  'delivers %i bytes and the end that a held client has sent',
+test.for([0, 5, 10_000, MIB])(
+  'delivers %i bytes that a held client has sent, if it is still there',
   async (length, { signal }) => {
     const { forwarder, port, open } = await start([]);
     const sent = seededBytes(1, length);
-    const client = open().end(sent);
-    await once(client, 'finish');
-    // Its answer shows that the earlier connection has been read.
-    await isGatewayAt({ host, port }, undefined, signal);
+    const client = open();
+    await new Promise(resolve => client.write(sent, resolve));
+    await untilRead(port, signal);
     forwarder.setTargets([(await startMember('echo', socket => socket.pipe(socket))).target]);
-    expect((await buffer(client)).equals(sent)).toBe(true);
+    await until(() => forwarder.stats().waiting === 0, 'the end of the hold');
+    expect((await buffer(client.end())).equals(sent)).toBe(true);
     expect(forwarder.stats().sentBytes).toBe(length);
   },
 );
+
+test.for([
+  ['closes its connection', (client: Socket) => client.end('put')],
+  [
+    'resets its connection',
+    (client: Socket) => client.write('put', () => client.resetAndDestroy()),
+  ],
+  ['sends more than is held', (client: Socket) => client.write(Buffer.alloc(8 * MIB))],
+] as const)('sends nothing for a waiting client that %s', async ([, leave], { signal }) => {
+  useFakeClock();
+  const member = await startMember('new');
+  const { forwarder, port, open } = await start([]);
+  for (const targets of [[], [stalledTarget()]]) {
+    forwarder.setTargets(targets);
+    const client = open();
+    await until(() => forwarder.stats().waiting === 1, 'the hold');
+    vi.advanceTimersByTime(PROMPT_MS);
+    leave(client);
+    await until(() => forwarder.stats().open === 0, 'the hold to end');
+    forwarder.setTargets([member.target]);
+    await untilRead(port, signal);
+  }
+  expect(forwarder.stats().sentBytes).toBe(0);
+});
+
+test('a client that closes its half at once is forwarded promptly or never', async ({ signal }) => {
+  useFakeClock();
+  const { forwarder, port, open } = await start([]);
+  await once(open().end('put'), 'finish');
+  await untilRead(port, signal);
+  expect(forwarder.stats().waiting).toBe(1);
+  vi.advanceTimersByTime(PROMPT_MS);
+  await until(() => forwarder.stats().open === 0, 'the hold to end');
+});
+
+test('all waiting clients together hold a bounded number of bytes', async () => {
+  const { forwarder, open } = await start([]);
+  const clients = Array.from({ length: 40 }, open);
+  for (const client of clients) client.resume().write(Buffer.alloc(MIB));
+  const isBounded = ({ accepted, waiting }: ForwarderStats) => accepted === 40 && waiting <= 16;
+  await until(() => isBounded(forwarder.stats()), 'the excess to be refused');
+  expect(forwarder.stats().expired).toBe(0);
+});
+
+test('sends gRPC and JSON to their own ports, if the members have both', async () => {
+  const [grpc, json] = [await startMember('grpc'), await startMember('json')];
+  const { forwarder, open } = await start([]);
+  forwarder.setTargets([
+    { ...grpc.target, protocol: 'grpc' },
+    { ...json.target, protocol: 'json' },
+  ]);
+  const reached = ['PRI * HTTP/2.0', 'PRI * HTTP/2.0', 'POST /v3/kv/put'].map(request => {
+    const client = open();
+    client.write(request);
+    return greeting(client);
+  });
+  expect(await Promise.all(reached)).toEqual(['grpc', 'grpc', 'json']);
+});
+
+test.each([
+  [['h2'], 'grpc'],
+  [['h2', 'http/1.1'], 'json'],
+  [[], 'json'],
+])('takes a TLS client that offers %j for %s', async (ALPNProtocols, protocol) => {
+  const { target, server } = await startMember('a', () => {});
+  owned(connectTls({ host, port: target.port, ALPNProtocols }));
+  const [socket] = await once(server, 'connection');
+  const [hello] = await once(socket.resume(), 'data');
+  expect(protocolOf(hello)).toBe(protocol);
+});
