@@ -11,6 +11,7 @@ import { CertificateWatch } from './certificate-watch.ts';
 import type { Forwarder, Target } from './forwarding/forwarder.ts';
 import { isSameTarget } from './forwarding/targets.ts';
 import { type BySide, bySide, hasDecision, type Memory } from './memory.ts';
+import { CheckpointPrefix } from './reading/checkpoint-prefix.ts';
 import { ClusterReader } from './reading/cluster-reader.ts';
 import { decideRoute, type Route } from './route.ts';
 import { addressOf, endpointsOf, loginFor, OPTION_PREFIX, refuseOwnAddress } from './settings.ts';
@@ -39,6 +40,7 @@ export class Gateway implements AsyncDisposable {
   readonly #file: StateFile;
   readonly #readers: BySide<ClusterReader>;
   readonly #lockFailure: string | undefined;
+  readonly #checkpointPrefix: CheckpointPrefix;
   readonly #certificates: CertificateWatch;
   readonly #changed = new Condition();
   #hasNews = false;
@@ -78,6 +80,7 @@ export class Gateway implements AsyncDisposable {
     this.#certificates = new CertificateWatch(addressOf(config.listenAddr).host);
     this.#route = suspended(state.memory, 'it is starting');
     this.#lockFailure = lockFailure;
+    this.#checkpointPrefix = new CheckpointPrefix(config.checkpointPrefix);
     this.#readers = bySide(
       side =>
         new ClusterReader({
@@ -86,7 +89,7 @@ export class Gateway implements AsyncDisposable {
           endpoints: endpointsOf(config)[side],
           discovered: state.discovered[side],
           known: state.known[side],
-          checkpointPrefix: config.checkpointPrefix,
+          checkpointPrefix: this.#checkpointPrefix,
           // With a key filter, the configuration names one of several pairs.
           readsNested: config.prefix.length + config.excludePrefix.length === 0,
           login: () => loginFor(OPTION_PREFIX[side], context),
@@ -131,7 +134,7 @@ export class Gateway implements AsyncDisposable {
       stats: this.#forwarder.stats(),
       rejections: bySide(side => this.#readers[side].rejection),
       faults: [this.#file.problem ?? this.#lockFailure, ...this.#certificates.faults],
-      problems: this.#certificates.problems,
+      problems: [this.#checkpointPrefix.problem, ...this.#certificates.problems],
     });
   }
 

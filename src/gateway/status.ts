@@ -57,7 +57,7 @@ interface Facts {
   /** Other trouble of the gateway itself, with which it may miss a failover. */
   readonly faults: readonly (string | undefined)[];
   /** Warnings that the other facts do not show. */
-  readonly problems: readonly string[];
+  readonly problems: readonly (string | undefined)[];
 }
 
 export function buildStatus(facts: Facts): GatewayStatus {

@@ -6,6 +6,7 @@ import { resolver } from '../../src/base/net/lookup.ts';
 import { TlsSource } from '../../src/base/tls/tls.ts';
 import { toLong } from '../../src/etcd/client/int64.ts';
 import { NO_MEMORY } from '../../src/gateway/memory.ts';
+import { CheckpointPrefix } from '../../src/gateway/reading/checkpoint-prefix.ts';
 import type { MemberAccess } from '../../src/gateway/reading/member-api.ts';
 import { ClusterReader, POLL_MS } from '../../src/gateway/reading/cluster-reader.ts';
 import { decideRoute } from '../../src/gateway/route.ts';
@@ -74,7 +75,7 @@ async function newReader(endpoints = ENDPOINTS, known: readonly KnownMember[] = 
     endpoints,
     discovered: [],
     known,
-    checkpointPrefix: 'p/',
+    checkpointPrefix: new CheckpointPrefix('p/'),
     readsNested: true,
     login: () => ({ user: 'gateway', password: cluster.password }),
     checkAddress: async () => undefined,

@@ -182,6 +182,23 @@ test('a pair under a nested checkpoint prefix is found, and followed', async () 
   expect(await gateway.reaches(pair.standby)).toBe(true);
 });
 
+test.each([
+  ['rehearsal', REHEARSE, 'source'],
+  ['failover', ['promote', '--accept-loss'], 'destination'],
+] as const)("a replica's %s reveals its checkpoint prefix", async (_, command, side) => {
+  await using pair = await startPair(['--mode=replica', '--checkpoint-prefix=/ops/']);
+  await run(pair.source, 'put a 1');
+  pair.syncer.start();
+  await pair.syncer.caughtUp();
+  await using gateway = await GatewayProcess.start(between(pair.source, pair.standby));
+  await gateway.until(({ verdict }) => verdict.state === 'good');
+  await pair.command(command);
+  await gateway.until(
+    ({ gateway: { serving, problems } }) =>
+      serving === side && problems.length === 1 && problems.join().includes('"/ops/"'),
+  );
+});
+
 test('the gateway is taken neither for a member, also through a proxy, nor for the service', async () => {
   await using source = await EtcdCluster.start({ programs });
   const port = await freePort();

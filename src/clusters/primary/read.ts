@@ -1,5 +1,10 @@
 import * as z from 'zod';
-import { EMPTY_BYTES, toByteString, utf8ToByteString } from '../../base/model/bytes.ts';
+import {
+  type ByteString,
+  EMPTY_BYTES,
+  toByteString,
+  utf8ToByteString,
+} from '../../base/model/bytes.ts';
 import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
 import { NO_FILTER_TEXT } from '../../base/model/key-filter.ts';
 import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
@@ -65,6 +70,13 @@ export async function readClusterView(
   }
   const facts = join([{ follows: led }, ...pairs.values()]);
   return { clusterId, ...facts, pairs, term: toNumber(header?.raft_term) };
+}
+
+/** Returns the checkpoint prefix, if a promotion or rehearsal of this cluster writes such a key. */
+export function prefixOfPromotionKey(key: ByteString, clusterId: bigint): ByteString | undefined {
+  const [, prefix, primary] = RECORD_NAME.exec(key) ?? [];
+  const found = primary === clusterId.toString(16) ? prefix : REHEARSAL_NAME.exec(key)?.[1];
+  return found as ByteString | undefined;
 }
 
 /** Returns undefined if a key of this name says nothing about a role. */

@@ -11,6 +11,7 @@ import { LOGIN_RETRY_MS, type TokenOptions } from '../../etcd/client/auth-token.
 import { clusterMismatch } from '../../etcd/client/cluster-identity.ts';
 import { toId } from '../../etcd/client/int64.ts';
 import { keysUnder } from '../../etcd/client/prefix.ts';
+import type { CheckpointPrefix } from './checkpoint-prefix.ts';
 import {
   type Identity,
   identifyMember,
@@ -42,7 +43,7 @@ export interface Reading {
 }
 
 export interface MemberReaderOptions extends MemberAccess {
-  readonly checkpointPrefix: string;
+  readonly checkpointPrefix: CheckpointPrefix;
   /** True to look for pairs under longer prefixes too. */
   readonly readsNested: boolean;
   readonly login: () => TokenOptions;
@@ -202,7 +203,7 @@ export class MemberReader implements AsyncDisposable {
   /** Returns a text that changes with the records of any pair. */
   async #pollRecords(client: MemberClient, clusterId: bigint): Promise<string> {
     const known = this.reading?.view.pairs?.keys() ?? [];
-    const prefixes = [...new Set([this.#options.checkpointPrefix, ...known])];
+    const prefixes = [...new Set([this.#options.checkpointPrefix.value, ...known])];
     const poll = async (prefix: string): Promise<readonly unknown[]> => {
       const { header, kvs } = await client.range({
         ...keysUnder(primaryPrefix(prefix)),
@@ -233,8 +234,9 @@ export class MemberReader implements AsyncDisposable {
       const text = `${this.url} is a proxy, which hides whether its cluster is a standby: list the members instead`;
       throw new SyncerError('CONFIG_INVALID', text);
     }
-    const view = await readClusterView(client, checkpointPrefix, { members, readsNested });
+    const view = await readClusterView(client, checkpointPrefix.value, { members, readsNested });
     this.#requireCluster(view.clusterId, clusterId);
+    if (this.reading) await checkpointPrefix.review(client, this.reading.view, view);
     const advertised = members
       .filter(each => !each.isLearner)
       .map(each => ({ clientUrls: each.clientURLs ?? [], peerUrls: each.peerURLs ?? [] }));
