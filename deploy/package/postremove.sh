@@ -4,6 +4,7 @@ set -e
 
 if [ "$1" = purge ]; then
   rm -f /etc/etcd-syncer/config.yaml /etc/systemd/system/etcd-syncer.service.d/init.conf
+  rm -f /etc/etcd-syncer/gateway.yaml /etc/systemd/system/etcd-syncer-gateway.service.d/init.conf
 fi
 
 if [ -d /run/systemd/system ]; then

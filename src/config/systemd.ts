@@ -7,6 +7,7 @@ import { environmentName, OPTIONS, type OptionName } from './options.ts';
 export const PACKAGED_CONFIG = '/etc/etcd-syncer/config.yaml';
 export const DROP_IN_FOLDER = '/etc/systemd/system/etcd-syncer.service.d';
 export const GATEWAY_CONFIG = '/etc/etcd-syncer/gateway.yaml';
+export const GATEWAY_DROP_IN_FOLDER = '/etc/systemd/system/etcd-syncer-gateway.service.d';
 export const GATEWAY_DATA_DIR = '/var/lib/etcd-syncer-gateway';
 
 /** True if this is the packaged unit's configuration file, on a host that runs systemd. */

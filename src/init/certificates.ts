@@ -2,7 +2,7 @@ import type { X509Certificate } from 'node:crypto';
 import { dirname, join, parse } from 'node:path';
 import { SyncerError } from '../base/errors/errors.ts';
 import type { KeyType } from '../base/tls/member-probe.ts';
-import { describeUsageRestriction } from '../base/tls/own-certificate.ts';
+import { allowsClientAuth, describeUsageRestriction } from '../base/tls/own-certificate.ts';
 import type { KeyPair, PortFiles } from '../base/tls/pki-folder.ts';
 import { certificatesOf, privateKeyOf, readPem } from '../base/tls/tls-files.ts';
 import { isValidForHost } from '../base/tls/tls-names.ts';
@@ -18,7 +18,7 @@ import {
   signingRequest,
 } from './x509.ts';
 
-/* Gets etcd-syncer a certificate from one of a cluster's CAs. */
+/* Gets etcd-syncer or a gateway a certificate from one of a cluster's CAs. */
 
 /** At a client port, this is also the etcd user, unless a login is configured. */
 export const COMMON_NAME = 'etcd-syncer';
@@ -73,11 +73,21 @@ export async function prepareIdentity(
   options: IdentityOptions,
   files: NewFiles,
 ): Promise<Identity> {
-  const { name, pki, folder, keyType, commonName, hosts, aliases = [], mayIssue } = options;
+  const {
+    name,
+    pki,
+    folder,
+    keyType,
+    commonName,
+    hosts,
+    isClientOnly,
+    aliases = [],
+    mayIssue,
+  } = options;
   const identity = ownIdentity(folder, name);
   const authorities = await readCertificates(pki.ca);
   const mayBorrow = pki.caKey === undefined && mayIssue !== false && !exists(identity.cert);
-  if (mayBorrow && pki.pair && (await findProblem(pki.pair, authorities, hosts)) === undefined)
+  if (mayBorrow && pki.pair && (await findProblem(pki.pair, authorities, options)) === undefined)
     return { ca: pki.ca, ...pki.pair };
 
   if (exists(identity.ca) && String(await readPem(identity.ca)) !== authorities.join('')) {
@@ -88,7 +98,7 @@ export async function prepareIdentity(
   files.write(identity.ca, authorities.join(''));
   if (!exists(identity.key)) files.write(identity.key, newKey(keyType));
   const key = privateKeyOf(await readPem(identity.key), identity.key);
-  const names = { commonName, hosts: [...new Set([...hosts, ...aliases])] };
+  const names = { commonName, isClientOnly, hosts: [...new Set([...hosts, ...aliases])] };
   if (!exists(identity.request)) files.write(identity.request, await signingRequest(key, names));
 
   if (!exists(identity.cert)) {
@@ -96,7 +106,7 @@ export async function prepareIdentity(
     if (authority === undefined) return identity;
     files.write(identity.cert, await issueCertificate(key, names, authority, Date.now()));
   }
-  const problem = await findProblem(identity, authorities, hosts);
+  const problem = await findProblem(identity, authorities, options);
   if (problem === undefined) return identity;
   const text = `${identity.cert} ${problem}: delete it and ${identity.request}, and repeat this command`;
   throw new SyncerError('TLS_FILES', text);
@@ -134,7 +144,7 @@ export async function readAuthority(
 export async function findProblem(
   { cert, key }: KeyPair,
   authorities: readonly X509Certificate[],
-  hosts: readonly string[],
+  { hosts, isClientOnly }: Omit<Names, 'commonName'>,
 ): Promise<string | undefined> {
   const chain = await readCertificates(cert);
   const [leaf] = chain;
@@ -143,7 +153,7 @@ export async function findProblem(
   const missing = hosts.filter(host => !isValidForHost(leaf.subjectAltName, host));
   if (missing.length > 0) return `does not name ${missing.join(', ')}`;
   const restriction = describeUsageRestriction(leaf);
-  if (restriction !== undefined) return restriction;
+  if (restriction !== undefined && !(isClientOnly && allowsClientAuth(leaf))) return restriction;
   if (hasExpired(leaf)) return `expired on ${leaf.validTo}`;
   const hasKey = leaf.checkPrivateKey(privateKeyOf(await readPem(key), key));
   return hasKey ? undefined : `does not match the key in ${key}`;

@@ -25,6 +25,10 @@ export function configText(choices: readonly Choice[]): string {
   return [comment(HEADER), ...paragraphs].join('\n');
 }
 
+export function isWrittenByInit(text: string): boolean {
+  return text.startsWith(comment(HEADER));
+}
+
 /** The file is read without types, so a number needs no quotes. */
 function yamlOf(value: unknown): string {
   if (/^\d+$/.test(String(value)) && !Array.isArray(value)) return String(value);

@@ -23,6 +23,7 @@ import {
 import { configText } from './config-text.ts';
 import { isSecure, type Reach } from './endpoints.ts';
 import type { CommonFacts, Facts, Host } from './facts.ts';
+import { type GatewaySetup, writeGateway } from './gateway-files.ts';
 import { chooseHttpAddress } from './ha.ts';
 import { addressesToward, findFreePorts } from './host.ts';
 import { exists, NewFiles, refuseExisting } from './new-files.ts';
@@ -56,6 +57,8 @@ export type Outcome =
       readonly plan: Plan;
       /** The systemd drop-in, if one was written. */
       readonly dropIn: string | undefined;
+      /** Absent for a ZooKeeper source. */
+      readonly gateway: GatewaySetup | undefined;
     }
   /** The configuration is written only once these are signed. */
   | {
@@ -90,7 +93,7 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
     const dest = await surveyDestination(context, await surveyEnsemble(context));
     const host = await surveyHost(out, config, given, NO_MEMBERS, dest);
     const facts = { given, config, dest, host, identities: clients };
-    return writePlan(options, facts, planZooKeeper(facts), files);
+    return await writePlan(options, facts, planZooKeeper(facts), files);
   }
   const source = await surveySource(context);
   const dest = await surveyDestination(context, source.clusterId);
@@ -101,24 +104,29 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   if (peerRequests !== undefined) return peerRequests;
 
   const facts = { ...surveyed, identities };
-  return writePlan(options, facts, await findWorkingPlan(facts, options), files);
+  return await writePlan(options, facts, await findWorkingPlan(facts, options), files);
 }
 
-function writePlan(
-  { out, environment, validate }: InitOptions,
+async function writePlan(
+  { out, flags, environment, validate }: InitOptions,
   facts: Facts | CommonFacts,
   chosen: Plan,
   files: NewFiles,
-): Outcome {
+): Promise<Outcome> {
   const all = chosenSettings(chosen);
-  validate(loadSettings(all, environment));
+  const loaded = loadSettings(all, environment);
+  validate(loaded);
   if (isUntouchedSample(out)) files.setAside(out);
   files.write(out, configText(chosen.choices));
   const hasDropIn =
     isServiceConfig(out) &&
     shareWithService({ out, dropIn: DROP_IN }, all, Object.values(facts.identities), files);
+  const gateway =
+    'source' in facts
+      ? await writeGateway({ out, settings: all, config: loaded.config, facts, flags }, files)
+      : undefined;
   files.keep();
-  return { kind: 'written', facts, plan: chosen, dropIn: hasDropIn ? DROP_IN : undefined };
+  return { kind: 'written', facts, plan: chosen, dropIn: hasDropIn ? DROP_IN : undefined, gateway };
 }
 
 /** A fault that both modes have does not count against replica mode. */

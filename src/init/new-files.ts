@@ -24,7 +24,7 @@ export class NewFiles {
   /** Accepts a file that already has this text, as after an earlier run. Throws CONFIG_FILE. */
   write(path: string, text: string): void {
     try {
-      if (exists(path) && readFileSync(path, 'utf8') === text) return;
+      if (readIfExists(path) === text) return;
       refuseExisting(path);
       this.#makeFolder(dirname(path));
       this.#create(path, text);
@@ -87,6 +87,16 @@ export class NewFiles {
 export function exists(path: string): boolean {
   try {
     return lstatSync(path, { throwIfNoEntry: false }) !== undefined;
+  } catch (error) {
+    throw fileError(path, error);
+  }
+}
+
+/** Throws CONFIG_FILE. */
+export function readIfExists(path: string): string | undefined {
+  if (!exists(path)) return undefined;
+  try {
+    return readFileSync(path, 'utf8');
   } catch (error) {
     throw fileError(path, error);
   }

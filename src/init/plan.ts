@@ -14,7 +14,7 @@ import { usualPeerHost } from '../replica/membership/locate-standby.ts';
 import { choosePromotion, mirrorCosts } from './applications.ts';
 import { chooseEndpoints, isLoopback, isSecure, type Reach } from './endpoints.ts';
 import type { Choice, Cluster, CommonFacts, Facts } from './facts.ts';
-import { chooseGatewayLogin } from './gateway-steps.ts';
+import { chooseGatewayLogin } from './gateway-plan.ts';
 import { missingPki, missingUser, type Settings, SIDE_NAMES } from './request.ts';
 
 /* Decides the configuration from facts about both clusters and this host. It does no I/O. */

@@ -17,6 +17,7 @@ import {
   readCertificates,
   type Unsigned,
 } from './certificates.ts';
+import { gatewayFileOf } from './gateway-plan.ts';
 import { exists } from './new-files.ts';
 import { type InitFlags, SIDES } from './request.ts';
 import { issueCertificate, namesOf } from './x509.ts';
@@ -36,12 +37,17 @@ export interface Renewal {
 
 const SWAPPED = 'check that --source-pki and --dest-pki are as they were for the first `init`';
 
-/** Renews the certificates of each cluster whose PKI folder is given. Checks all before it replaces any. */
+/**
+ * Renews the service's and the gateway's certificates for each cluster whose PKI folder is given. Checks
+ * all before it replaces any.
+ */
 export async function renewCertificates(out: string, flags: InitFlags): Promise<Renewal> {
   const folder = credentialsFolder(out);
+  const ofGateway = credentialsFolder(gatewayFileOf(out));
   const issued = SIDES.flatMap(side => [
     { side, port: 'client' as const, ...ownIdentity(folder, side) },
     { side, port: 'peer' as const, ...ownIdentity(folder, `${side}-peer`) },
+    { side, port: 'client' as const, ...ownIdentity(ofGateway, side) },
   ]).filter(({ cert }) => exists(cert));
   if (issued.length === 0) {
     const text = `${folder} has no certificate to renew: set --config to the file that init wrote`;
@@ -103,11 +109,12 @@ async function readSigned({ ca, cert, key }: Identity): Promise<string | undefin
   const path = signedPath(cert);
   if (!exists(path)) return undefined;
   const [current] = await readCertificates(cert);
-  const { commonName, hosts } = namesOf(current);
+  const names = namesOf(current);
+  const { commonName } = names;
   const chain = await readCertificates(path);
   const problem =
     namesOf(chain[0]).commonName === commonName
-      ? await findProblem({ cert: path, key }, await readCertificates(ca), hosts)
+      ? await findProblem({ cert: path, key }, await readCertificates(ca), names)
       : `does not have the common name ${commonName}`;
   if (problem === undefined) return chain.join('');
   throw new SyncerError('TLS_FILES', `${path} ${problem}: delete it, and repeat this command`);

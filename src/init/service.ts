@@ -4,18 +4,19 @@ import { SyncerError } from '../base/errors/errors.ts';
 import { isWorldReadable } from '../base/secret-file.ts';
 import { printable } from '../base/util/printable.ts';
 import { OPTIONS, type OptionName } from '../config/options.ts';
-import { credentialsDropIn, DROP_IN_FOLDER } from '../config/systemd.ts';
+import { credentialsDropIn, DROP_IN_FOLDER, GATEWAY_DROP_IN_FOLDER } from '../config/systemd.ts';
 import type { Identity } from './certificates.ts';
-import { type NewFiles, refuseExisting } from './new-files.ts';
+import { exists, type NewFiles, refuseExisting } from './new-files.ts';
 import type { Settings } from './request.ts';
 
 export const DROP_IN: string = join(DROP_IN_FOLDER, 'init.conf');
+export const GATEWAY_DROP_IN: string = join(GATEWAY_DROP_IN_FOLDER, 'init.conf');
 
 /** The unit's ProtectHome and PrivateTmp hide these folders. */
 const HIDDEN = /^\/(home|root|run\/user|tmp|var\/tmp)\//;
 
 /**
- * Lets the service's dynamic user read what the configuration names. The configuration and init's
+ * Lets a unit's dynamic user read what the configuration names. The configuration and init's
  * certificates hold no secret and become public, so that a renewal needs no restart. Every other
  * file is passed as a systemd credential. Returns true if that needed a drop-in.
  */
@@ -27,7 +28,8 @@ export function shareWithService(
 ): boolean {
   const own = identities.filter(({ request }) => request !== undefined);
   const publicFiles = [out, ...own.flatMap(({ ca, cert }) => [ca, cert])];
-  for (const path of publicFiles) {
+  // A gateway's certificate may have yet to be signed.
+  for (const path of publicFiles.filter(exists)) {
     addMode(path, 0o044);
     addMode(dirname(path), 0o011);
   }

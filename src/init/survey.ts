@@ -29,7 +29,7 @@ import { identifyEnsemble } from '../sources/zookeeper/open-zookeeper.ts';
 import { zookeeperPreflight } from '../sources/zookeeper/preflight.ts';
 import { refusePeerUrls, urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination, Source } from './facts.ts';
-import { GATEWAY_USER } from './gateway-steps.ts';
+import { GATEWAY_USER } from './gateway-plan.ts';
 import { MissingInput, missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 /* Reads the facts that a plan is decided from. At etcd, it uses only the client ports. */

@@ -11,6 +11,7 @@ import { isIP } from 'node:net';
 import * as x509 from '@peculiar/x509';
 import { SyncerError } from '../base/errors/errors.ts';
 import { type KeyType, keyTypeOf } from '../base/tls/member-probe.ts';
+import { allowsServerAuth } from '../base/tls/own-certificate.ts';
 import { parseAltNames } from '../base/tls/tls-names.ts';
 
 /* Makes etcd-syncer's key, signing request and certificate. All results are PEM. */
@@ -39,13 +40,16 @@ export interface Names {
   readonly commonName: string;
   /** The host names and addresses. */
   readonly hosts: readonly string[];
+  /** True for a certificate that no server can use, and so no peer. */
+  readonly isClientOnly?: boolean | undefined;
 }
 
 export function namesOf(certificate: X509Certificate): Names {
   const { hosts, addresses } = parseAltNames(certificate.subjectAltName);
   // Of several common names, Go takes the last.
   const commonName = [certificate.toLegacyObject().subject?.CN].flat().at(-1) ?? '';
-  return { commonName, hosts: [...hosts, ...addresses] };
+  const isClientOnly = !allowsServerAuth(certificate);
+  return { commonName, hosts: [...hosts, ...addresses], ...(isClientOnly && { isClientOnly }) };
 }
 
 /** The DER encoding of the field `version` for version 3. */
@@ -117,17 +121,16 @@ function subjectFor({ commonName }: Names): x509.Name {
 }
 
 /** A peer is both a server and a client. */
-function extensionsFor(key: KeyObject, { hosts }: Names): x509.Extension[] {
+function extensionsFor(key: KeyObject, { hosts, isClientOnly }: Names): x509.Extension[] {
   const { serverAuth, clientAuth } = x509.ExtendedKeyUsage;
   const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
   const usages = keyTypeOf(key) === 'RSA' ? digitalSignature | keyEncipherment : digitalSignature;
+  const altNames = hosts.map(value => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value }) as const);
   return [
     new x509.BasicConstraintsExtension(false, undefined, true),
     new x509.KeyUsagesExtension(usages, true),
-    new x509.ExtendedKeyUsageExtension([serverAuth, clientAuth]),
-    new x509.SubjectAlternativeNameExtension(
-      hosts.map(value => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value })),
-    ),
+    new x509.ExtendedKeyUsageExtension(isClientOnly ? [clientAuth] : [serverAuth, clientAuth]),
+    ...(altNames.length === 0 ? [] : [new x509.SubjectAlternativeNameExtension(altNames)]),
   ];
 }
 

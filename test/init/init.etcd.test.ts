@@ -4,17 +4,13 @@ import { X509Certificate } from 'node:crypto';
 import {
   cpSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
-  rmSync,
   statSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { parse } from 'yaml';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { loadTlsFiles } from '../../src/base/tls/tls-files.ts';
 import { serverCertificate } from '../../src/base/tls/tls-probe.ts';
@@ -23,98 +19,18 @@ import { loadConfig } from '../../src/config/load.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
-import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
-import { clientFlags, createKubeadmFolder, memberTls } from '../kit/etcd-pki.ts';
+import { EtcdCluster } from '../kit/cluster.ts';
+import { clientFlags, memberTls } from '../kit/etcd-pki.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { longTest } from '../kit/long.ts';
-import { servicesUnder } from '../kit/main-file.ts';
 import { freePort } from '../kit/ports.ts';
-import { Program } from '../kit/program.ts';
 import { releasesForLongSuites } from '../kit/releases.ts';
 import { runCommand } from '../kit/run-command.ts';
-import { until } from '../kit/until.ts';
-import { both } from '../replication/bad-input-helpers.ts';
+import { createGatewayLogin, enableAuth, PASSWORD, PKI, setUp } from './site.ts';
 import { strictPki } from './strict-pki.ts';
 
-const programs =
-  (await releasesForLongSuites()).find(({ version }) => /^3\.[67]/.test(version)) ?? both.source;
 const KUBERNETES_KEY = '/registry/namespaces/default';
-const PASSWORD = 'correct: horse';
-const PKI = ['--source-pki=primary', '--dest-pki=standby'];
 const SEPARATE_CAS = expect.stringMatching(/TLS_CLIENTS_REJECTED.*not trusted by.*refuses/);
-
-type Extra = Partial<ClusterOptions>;
-
-/** Two clusters, and a folder in which an operator runs the commands. */
-async function setUp({
-  hasPki = false,
-  destination = {} as Extra,
-  release = programs,
-  createPki = createKubeadmFolder,
-} = {}) {
-  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-init-'));
-  const optionsOf = async (name: string): Promise<ClusterOptions> => ({
-    programs: release,
-    ...(hasPki && (await createPki(join(dir, name)))),
-  });
-  const [source, dest] = await EtcdCluster.startBoth(await optionsOf('primary'), {
-    ...(await optionsOf('standby')),
-    ...destination,
-  });
-  onTestFinished(async () => {
-    await Promise.all([source, dest].map(cluster => cluster[Symbol.asyncDispose]()));
-    rmSync(dir, { recursive: true });
-  });
-  const start = (args: readonly string[], env = {}): Program =>
-    new Program(args, { ...servicesUnder(dir), ...env }, { launcher: ['env', '-C', dir] });
-  const exec = async (args: readonly string[], env = {}) => {
-    await using program = start(args, env);
-    return { code: await program.exited(), output: program.stdout + program.stderr };
-  };
-  const endpoints = [
-    `--source-endpoints=${source.endpoints}`,
-    `--dest-endpoints=${dest.endpoints}`,
-  ];
-  const text = (): string => readFileSync(join(dir, 'etcd-syncer.yaml'), 'utf8');
-  return {
-    dir,
-    source,
-    dest,
-    endpoints,
-    start,
-    exec,
-    text,
-    written: (): Record<string, unknown> => parse(text()),
-    init: (...flags: string[]) => exec(['init', ...endpoints, ...flags]),
-    /** Runs the command that `init` printed last, until a new write reaches the destination. */
-    async expectReplication(
-      { code, output }: { code: number | null; output: string },
-      ready = async () => true,
-    ) {
-      expect({ code, output }).toEqual({
-        code: 0,
-        output: expect.stringContaining('Preflight passed'),
-      });
-      const [name, ...args] = output.trim().split('\n').at(-1)?.trim().split(' ') ?? [];
-      expect([name, args[0], args.length]).toEqual(['etcd-syncer', 'run', 2]);
-      await using syncer = start(args);
-      await source.etcdctl(['put', 'after', 'the-start']);
-      const hasArrived = async (): Promise<boolean> =>
-        (await dest.etcdctl(['get', 'after', '--consistency=s'])).includes('the-start') &&
-        (await ready());
-      await until(hasArrived, 'the write').catch((cause: unknown) => {
-        throw new Error(syncer.stdout + syncer.stderr, { cause });
-      });
-    },
-  };
-}
-
-async function enableAuth(cluster: EtcdCluster): Promise<void> {
-  await cluster.etcdctl(['user', 'add', 'root', `--new-user-password=${PASSWORD}`]);
-  await cluster.etcdctl(['user', 'grant-role', 'root', 'root']);
-  await cluster.etcdctl(['auth', 'enable']);
-  cluster.ctlFlags = [...cluster.ctlFlags, '--user=root', `--password=${PASSWORD}`];
-}
 
 async function stateOf(cluster: EtcdCluster): Promise<string[]> {
   const { header } = JSON.parse(await cluster.etcdctl(['get', 'any', '-w', 'json']));
@@ -180,9 +96,7 @@ describe.each([
       expect(result.output + site.text()).not.toContain('horse');
       expect(statSync(String(site.written()['source-password-file'])).mode & 0o777).toBe(0o600);
       site.dest.ctlFlags = [...site.dest.ctlFlags, '--user=root', `--password=${PASSWORD}`];
-      const login = result.output.match(/^ {2}(\(| etcdctl).*/gm) ?? [];
-      const env = { PATH: `${dirname(programs.etcdctl)}:${process.env.PATH}` };
-      await runCommand('sh', ['-ec', login.join('\n')], { env });
+      await createGatewayLogin(result.output);
       const [, command = ''] = /^ {2}etcd-syncer (gateway .*)/m.exec(result.output) ?? [];
       const metrics = `127.0.0.1:${await freePort()}`;
       const ports = [`--listen-addr=127.0.0.1:${await freePort()}`, `--metrics-addr=${metrics}`];
@@ -547,9 +461,7 @@ for (const release of (await releasesForLongSuites()).filter(({ version }) => ve
     await site.source.etcdctl(['user', 'add', 'alice:secret']);
     await enableAuth(site.source);
     const { output } = await site.init('--mode=mirror', `--source-user=root:${PASSWORD}`);
-    const login = output.match(/^ {2}(\(| etcdctl).*/gm) ?? [];
-    const env = { PATH: `${dirname(release.etcdctl)}:${process.env.PATH}` };
-    await runCommand('sh', ['-ec', login.join('\n')], { env });
+    await createGatewayLogin(output, release);
     const password = readFileSync(join(site.dir, 'etcd-syncer.gateway-password'), 'utf8').trim();
     const config = '--config=etcd-syncer.yaml';
     await using _ = site.start(['run', config]);

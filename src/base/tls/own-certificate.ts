@@ -19,14 +19,15 @@ const CLIENT_AUTH = '1.3.6.1.5.5.7.3.2';
  * undefined if it is valid for both servers and clients.
  */
 export function describeUsageRestriction(certificate: X509Certificate): string | undefined {
-  const [forServers, forClients] = [
-    allows(certificate, SERVER_AUTH),
-    allowsClientAuth(certificate),
-  ];
+  const [forServers, forClients] = [allowsServerAuth(certificate), allowsClientAuth(certificate)];
   if (forServers && forClients) return undefined;
   if (forServers) return 'is for servers only, not for clients (extended key usage)';
   if (forClients) return 'is for clients only, not for servers (extended key usage)';
   return 'is neither for servers nor for clients (extended key usage)';
+}
+
+export function allowsServerAuth(certificate: X509Certificate): boolean {
+  return allows(certificate, SERVER_AUTH);
 }
 
 export function allowsClientAuth(certificate: X509Certificate): boolean {

@@ -26,17 +26,20 @@ export function describePeerIdentities(identities: Facts['identities']): string[
   });
 }
 
-export function signingSteps(unsigned: readonly Unsigned[]): string[] {
-  const steps = unsigned.flatMap(({ side, ca, request, cert }) => {
+export function signingCommands(unsigned: readonly Unsigned[]): string[] {
+  return unsigned.flatMap(({ side, ca, request, cert }) => {
     const caKey = keyNameOf(basename(ca));
     return [
       `Have the ${SIDE_NAMES[side]}'s CA sign this request, keeping its extensions. With OpenSSL 3, beside ${caKey}:`,
       `  openssl x509 -req -CA ${basename(ca)} -CAkey ${caKey} -days 365 -copy_extensions copy -in ${shellQuote(request)} -out ${shellQuote(cert)}`,
     ];
   });
+}
+
+export function signingSteps(unsigned: readonly Unsigned[]): string[] {
   return [
     '',
-    ...steps,
+    ...signingCommands(unsigned),
     '',
     'Next: put each certificate at its -out path on this host, and repeat this command.',
   ];
@@ -53,7 +56,7 @@ export function describeRenewal(
   );
   if (renewed.length > 0)
     lines.push(
-      'A running etcd-syncer loads them within seconds. Replace any copies on other hosts.',
+      'A running etcd-syncer or gateway loads them within seconds. Replace any copies on other hosts.',
     );
   const isShort = expiries.some(
     each => renewed.includes(each.location) && expiresSoon(each, nowMs),

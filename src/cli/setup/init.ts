@@ -13,7 +13,6 @@ import { path } from '../../config/values.ts';
 import { configWarnings } from '../../config/warnings.ts';
 import type { Cluster } from '../../init/facts.ts';
 import { firewallRules } from '../../init/firewall.ts';
-import { gatewaySteps } from '../../init/gateway-steps.ts';
 import { checkInstanceTls, otherInstanceSteps } from '../../init/ha.ts';
 import type { Outcome } from '../../init/init.ts';
 import type { InitFlags } from '../../init/request.ts';
@@ -31,6 +30,7 @@ import {
   describeRenewal,
   signingSteps,
 } from './init-certificates.ts';
+import { gatewaySteps } from './init-gateway.ts';
 import { withAnswers } from './init-questions.ts';
 import { revisionSteps } from './init-revisions.ts';
 import { printFinding, runChecks } from './preflight.ts';
@@ -49,7 +49,8 @@ Examples:
 
 Run it on etcd-syncer's host. It changes neither cluster, and overwrites no file of yours. It chooses
 --source, --mode and the options of a promotion, unless they are given. Any option of \`run\` is
-copied to the file, and so are the ETCDCTL_* variables, for a primary that is etcd.
+copied to the file, and so are the ETCDCTL_* variables, for a primary that is etcd. A second file
+configures a gateway.
 
 Exit code 0: ready to run; 2: a flag is missing or wrong; 3: not ready, as the output explains.`;
 
@@ -63,7 +64,10 @@ export function initCommand(parent: Command): void {
       parsePath,
     )
     .option('--dest-pki <dir>', 'the same for the standby', parsePath)
-    .option('--issue-certificates', "sign etcd-syncer's certificates with each CA's key")
+    .option(
+      '--issue-certificates',
+      "sign the service's and the gateway's certificates with each CA's key",
+    )
     .option('--renew', "only renew the certificates that init made, with each CA's key")
     .addHelpText('after', EXAMPLES)
     .action(async (options: InitFlags & { readonly out?: string; readonly renew?: boolean }) => {
@@ -125,7 +129,7 @@ async function reportRequests({
 
 /** Runs `preflight` on the file as written, and returns true if it finds no error. */
 async function checkAndReport(
-  { facts, plan, dropIn }: Outcome & { kind: 'written' },
+  { facts, plan, dropIn, gateway }: Outcome & { kind: 'written' },
   out: string,
 ): Promise<boolean> {
   await print([
@@ -164,7 +168,7 @@ async function checkAndReport(
     ...firewallRules(config, facts).map(rule => `  ${rule}`),
     '',
     ...otherInstanceSteps(config),
-    ...(isEtcd ? gatewaySteps(config, facts, out) : migrationSteps(config, out)),
+    ...(isEtcd && gateway ? gatewaySteps(gateway, config, facts) : migrationSteps(config, out)),
     '',
     ...(isEtcd && needsLift ? await revisionSteps(context, facts, out) : []),
     ...nextStep(findings, config, facts.dest, out),

@@ -1,0 +1,129 @@
+import { dirname, join, parse } from 'node:path';
+import { keyTypeOf, probeMembers } from '../base/tls/member-probe.ts';
+import { readPkiFolder } from '../base/tls/pki-folder.ts';
+import { loadTlsFiles } from '../base/tls/tls-files.ts';
+import type { Side } from '../config/load.ts';
+import type { Config } from '../config/options.ts';
+import { GATEWAY_DATA_DIR, isServiceConfig } from '../config/systemd.ts';
+import { portOf } from '../config/virtual-urls.ts';
+import {
+  credentialsFolder,
+  type Identity,
+  prepareIdentity,
+  readCertificates,
+  type Unsigned,
+} from './certificates.ts';
+import { configText, isWrittenByInit } from './config-text.ts';
+import { isSecure } from './endpoints.ts';
+import type { Facts } from './facts.ts';
+import {
+  findGatewayObstacle,
+  GATEWAY_USER,
+  type GatewayFacts,
+  gatewayChoices,
+  gatewayFileOf,
+} from './gateway-plan.ts';
+import { findFreePorts } from './host.ts';
+import { exists, type NewFiles, readIfExists } from './new-files.ts';
+import { type InitFlags, type Settings, SIDES } from './request.ts';
+import { GATEWAY_DROP_IN, shareWithService } from './service.ts';
+
+/* Writes a gateway's configuration and certificates, which can be copied to other hosts without the service's. */
+
+/**
+ * etcd's peer ports accept a client certificate that names no host, but reject one that names only
+ * other addresses than the client's. Its client ports do not compare them.
+ */
+const NO_ADDRESS = '0.0.0.0';
+const LISTEN_HOST = '127.0.0.1';
+
+export type GatewaySetup =
+  | { readonly kind: 'impossible'; readonly obstacle: string }
+  /** The file exists, with other contents. */
+  | { readonly kind: 'other file'; readonly file: string }
+  | WrittenGateway;
+
+export interface WrittenGateway extends GatewayFacts {
+  readonly kind: 'written';
+  readonly file: string;
+  readonly unsigned: readonly Unsigned[];
+  /** The clusters that do not accept the gateway's certificate. */
+  readonly rejecting: readonly Side[];
+}
+
+export interface GatewayRequest {
+  /** The service's file, with its settings, and the same as parsed. */
+  readonly out: string;
+  readonly settings: Settings;
+  readonly config: Config;
+  readonly facts: Facts;
+  readonly flags: InitFlags;
+}
+
+export async function writeGateway(
+  request: GatewayRequest,
+  files: NewFiles,
+): Promise<GatewaySetup> {
+  const { out, settings, config, facts } = request;
+  const obstacle = findGatewayObstacle(facts);
+  if (obstacle !== undefined) return { kind: 'impossible', obstacle };
+  const file = gatewayFileOf(out);
+  const existing = readIfExists(file);
+  if (existing !== undefined && !isWrittenByInit(existing)) return { kind: 'other file', file };
+
+  const port = await findFreePorts(LISTEN_HOST, portOf(config.listenAddr), 1);
+  const isUnit = isServiceConfig(out);
+  const gateway = {
+    dataDir: isUnit ? GATEWAY_DATA_DIR : config.dataDir.suggestedForGateway.path,
+    listenAddr: `${LISTEN_HOST}:${port}`,
+    passwordFile: join(dirname(out), `${parse(out).name}.gateway-password`),
+    ...(await prepareCertificates(request, credentialsFolder(file), files)),
+  };
+  const choices = gatewayChoices(settings, config.mode, facts, gateway);
+  const text = configText(choices);
+  if ((existing ?? text) !== text) return { kind: 'other file', file };
+  files.write(file, text);
+  if (isUnit) {
+    const all = Object.assign({}, ...choices.map(choice => choice.settings));
+    const identities = Object.values(gateway.identities);
+    shareWithService({ out: file, dropIn: GATEWAY_DROP_IN }, all, identities, files);
+  }
+  return { kind: 'written', file, ...gateway };
+}
+
+/** A missing signature does not hold up the service, whose own certificates are complete by now. */
+async function prepareCertificates(
+  { config, facts, flags }: GatewayRequest,
+  folder: string,
+  files: NewFiles,
+): Promise<Pick<WrittenGateway, 'identities' | 'unsigned' | 'rejecting'>> {
+  const identities: Partial<Record<Side, Identity>> = {};
+  const unsigned: Unsigned[] = [];
+  const rejecting: Side[] = [];
+  for (const side of SIDES) {
+    const [pkiFolder, ofService] = [flags[`${side}Pki`], facts.identities[side]];
+    const endpoints = config[`${side}Endpoints`];
+    if (pkiFolder === undefined || ofService === undefined || !endpoints.some(isSecure)) continue;
+    const pki = { ...readPkiFolder(pkiFolder, side).client, pair: undefined };
+    const [{ publicKey }] = await readCertificates(ofService.cert);
+    const names = {
+      commonName: GATEWAY_USER,
+      hosts: [],
+      aliases: [NO_ADDRESS],
+      isClientOnly: true,
+    };
+    const mayIssue = flags.issueCertificates === true;
+    const wanted = { name: side, pki, folder, keyType: keyTypeOf(publicKey), mayIssue };
+    const identity = await prepareIdentity({ ...wanted, ...names }, files);
+    identities[side] = identity;
+    const { cert, request = '' } = identity;
+    if (!exists(cert)) unsigned.push({ side, ca: pki.ca, request, cert });
+    else if (await isRejected(identity, endpoints)) rejecting.push(side);
+  }
+  return { identities, unsigned, rejecting };
+}
+
+async function isRejected(identity: Identity, endpoints: readonly string[]): Promise<boolean> {
+  const members = await probeMembers(endpoints, await loadTlsFiles(identity));
+  return members.some(({ outcome }) => outcome === 'rejected');
+}

@@ -1,0 +1,112 @@
+import { dirname, join, parse } from 'node:path';
+import type { Side } from '../config/load.ts';
+import type { Config } from '../config/options.ts';
+import { GATEWAY_CONFIG, PACKAGED_CONFIG } from '../config/systemd.ts';
+import type { Identity } from './certificates.ts';
+import type { Choice, Facts } from './facts.ts';
+import { type Settings, SIDE_NAMES, SIDES } from './request.ts';
+
+/* Decides whether a new pair can have gateways, and their configuration and login. Pure. */
+
+/** Also the common name of the gateway's certificates. */
+export const GATEWAY_USER = 'etcd-syncer-gateway';
+
+/** What a gateway has of its own. */
+export interface GatewayFacts {
+  readonly listenAddr: string;
+  readonly dataDir: string;
+  readonly passwordFile: string;
+  readonly identities: Readonly<Partial<Record<Side, Identity>>>;
+}
+
+/** For etcd-syncer.yaml, this is etcd-syncer.gateway.yaml. The packaged units have fixed names. */
+export function gatewayFileOf(out: string): string {
+  if (out === PACKAGED_CONFIG) return GATEWAY_CONFIG;
+  return join(dirname(out), `${parse(out).name}.gateway.yaml`);
+}
+
+/** Returns why no gateway can work, as a clause. */
+export function findGatewayObstacle(facts: Facts): string | undefined {
+  const { destPrefix, noDestPrefix, prefix } = facts.config;
+  if (noDestPrefix || (destPrefix !== undefined && destPrefix !== prefix.join()))
+    return 'the keys have other names at the standby';
+  const proxied = SIDES.find(side => facts[side].members.every(each => each.peerUrls.length === 0));
+  if (proxied === undefined) return undefined;
+  return `--${proxied}-endpoints leads to a proxy, which hides the role of the ${SIDE_NAMES[proxied]}'s cluster. A gateway needs the members' own client URLs`;
+}
+
+/** Returns where the operator must create the gateway's user, and where the gateway logs in. */
+export function gatewayLogins(
+  { config, source, dest }: Facts,
+  mode: Config['mode'],
+): Record<'created' | 'used', readonly Side[]> {
+  const copied = { created: ['source'], used: SIDES } as const;
+  if (mode === 'replica') return source.hasAuth ? copied : { created: [], used: [] };
+  if (!(source.hasAuth && config.auth === 'replicate' && source.contents && dest.contents)) {
+    const sides = SIDES.filter(side => ({ source, dest })[side].hasAuth);
+    return { created: sides, used: sides };
+  }
+  // Passwords cannot be copied to etcd 3.4. The source counts too, since a failback makes it the standby.
+  const isOld = [source.contents, dest.contents].some(({ version }) => version.startsWith('3.4.'));
+  const isKept = isOld || config.destKeepUsers.includes(GATEWAY_USER);
+  return isKept ? { created: SIDES, used: SIDES } : copied;
+}
+
+/** For a mirror, which would otherwise replace the standby's users with the primary's. */
+export function chooseGatewayLogin(facts: Facts): Choice[] {
+  const { config, source } = facts;
+  const replacesUsers = config.auth === 'replicate' && source.contents !== undefined;
+  const hasOwn = gatewayLogins(facts, 'mirror').created.includes('dest');
+  if (!(replacesUsers && hasOwn) || findGatewayObstacle(facts) !== undefined) return [];
+  const reason =
+    "The gateways' login cannot be copied from the primary, so the standby has its own.";
+  return [
+    { reason, settings: { destKeepUsers: [...new Set([...config.destKeepUsers, GATEWAY_USER])] } },
+  ];
+}
+
+/**
+ * Returns the gateway's configuration, which has none of the service's passwords.
+ *
+ * @param service the settings in the service's file
+ */
+export function gatewayChoices(
+  service: Settings,
+  mode: Config['mode'],
+  facts: Facts,
+  { listenAddr, dataDir, passwordFile, identities }: GatewayFacts,
+): Choice[] {
+  const { sourceEndpoints, destEndpoints, checkpointPrefix, prefix, excludePrefix } = service;
+  const tls = SIDES.map(side => ({
+    [`${side}Cacert`]:
+      facts.given[`${side}Cacert`] ?? identities[side]?.ca ?? service[`${side}Cacert`],
+    [`${side}Cert`]: identities[side]?.cert ?? service[`${side}Cert`],
+    [`${side}Key`]: identities[side]?.key ?? service[`${side}Key`],
+  }));
+  const logins = gatewayLogins(facts, mode).used.map(side => ({
+    [`${side}User`]: GATEWAY_USER,
+    [`${side}PasswordFile`]: passwordFile,
+  }));
+  return [
+    {
+      reason: "As in the service's file. Leave these as they are when the clusters change roles.",
+      settings: { mode, sourceEndpoints, destEndpoints, checkpointPrefix, prefix, excludePrefix },
+    },
+    {
+      reason: "For the gateway's own reads. Clients present their own certificates.",
+      settings: Object.assign({}, ...tls),
+    },
+    {
+      reason: "A login that may read only etcd-syncer's own keys.",
+      settings: Object.assign({}, ...logins),
+    },
+    { reason: 'The address for applications.', settings: { listenAddr } },
+    {
+      reason: 'Where the gateway remembers which cluster is the primary.',
+      settings: { dataDir },
+    },
+  ].flatMap(({ reason, settings }) => {
+    const set = Object.entries(settings).filter(([, value]) => value !== undefined);
+    return set.length === 0 ? [] : { reason, settings: Object.fromEntries(set) };
+  });
+}

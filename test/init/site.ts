@@ -1,0 +1,102 @@
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { parse } from 'yaml';
+import { type ClusterOptions, EtcdCluster } from '../kit/cluster.ts';
+import { createKubeadmFolder } from '../kit/etcd-pki.ts';
+import { servicesUnder } from '../kit/main-file.ts';
+import { Program } from '../kit/program.ts';
+import { releasesForLongSuites } from '../kit/releases.ts';
+import { runCommand } from '../kit/run-command.ts';
+import { until } from '../kit/until.ts';
+import { both } from '../replication/bad-input-helpers.ts';
+
+export const programs =
+  (await releasesForLongSuites()).find(({ version }) => /^3\.[67]/.test(version)) ?? both.source;
+export const PASSWORD = 'correct: horse';
+export const PKI = ['--source-pki=primary', '--dest-pki=standby'];
+
+type Extra = Partial<ClusterOptions>;
+
+/** Two clusters, and a folder in which an operator runs the commands. */
+export async function setUp({
+  hasPki = false,
+  destination = {} as Extra,
+  release = programs,
+  createPki = createKubeadmFolder,
+} = {}) {
+  const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-init-'));
+  const optionsOf = async (name: string): Promise<ClusterOptions> => ({
+    programs: release,
+    ...(hasPki && (await createPki(join(dir, name)))),
+  });
+  const [source, dest] = await EtcdCluster.startBoth(await optionsOf('primary'), {
+    ...(await optionsOf('standby')),
+    ...destination,
+  });
+  onTestFinished(async () => {
+    await Promise.all([source, dest].map(cluster => cluster[Symbol.asyncDispose]()));
+    rmSync(dir, { recursive: true });
+  });
+  const start = (args: readonly string[], env = {}): Program =>
+    new Program(args, { ...servicesUnder(dir), ...env }, { launcher: ['env', '-C', dir] });
+  const exec = async (args: readonly string[], env = {}) => {
+    await using program = start(args, env);
+    return { code: await program.exited(), output: program.stdout + program.stderr };
+  };
+  const endpoints = [
+    `--source-endpoints=${source.endpoints}`,
+    `--dest-endpoints=${dest.endpoints}`,
+  ];
+  const text = (): string => readFileSync(join(dir, 'etcd-syncer.yaml'), 'utf8');
+  return {
+    dir,
+    source,
+    dest,
+    endpoints,
+    start,
+    exec,
+    text,
+    written: (): Record<string, unknown> => parse(text()),
+    init: (...flags: string[]) => exec(['init', ...endpoints, ...flags]),
+    /** Runs the command that `init` printed last, until a new write reaches the destination. */
+    async expectReplication(
+      { code, output }: { code: number | null; output: string },
+      ready = async () => true,
+    ) {
+      expect({ code, output }).toEqual({
+        code: 0,
+        output: expect.stringContaining('Preflight passed'),
+      });
+      const [name, ...args] = output.trim().split('\n').at(-1)?.trim().split(' ') ?? [];
+      expect([name, args[0], args.length]).toEqual(['etcd-syncer', 'run', 2]);
+      await using syncer = start(args);
+      await source.etcdctl(['put', 'after', 'the-start']);
+      const hasArrived = async (): Promise<boolean> =>
+        (await dest.etcdctl(['get', 'after', '--consistency=s'])).includes('the-start') &&
+        (await ready());
+      await until(hasArrived, 'the write').catch((cause: unknown) => {
+        throw new Error(syncer.stdout + syncer.stderr, { cause });
+      });
+    },
+  };
+}
+
+export async function enableAuth(cluster: EtcdCluster): Promise<void> {
+  await cluster.etcdctl(['user', 'add', 'root', `--new-user-password=${PASSWORD}`]);
+  await cluster.etcdctl(['user', 'grant-role', 'root', 'root']);
+  await cluster.etcdctl(['auth', 'enable']);
+  cluster.ctlFlags = [...cluster.ctlFlags, '--user=root', `--password=${PASSWORD}`];
+}
+
+/** Runs the commands that `init` has printed for the gateway's login. */
+export async function createGatewayLogin(
+  output: string,
+  { etcdctl } = programs,
+  variables = {},
+): Promise<void> {
+  const commands = output.match(/^ {2}(\(| etcdctl).*/gm) ?? [];
+  const env = { PATH: `${dirname(etcdctl)}:${process.env.PATH}`, ...variables };
+  await runCommand('sh', ['-ec', commands.join('\n')], { env });
+}
