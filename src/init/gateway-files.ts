@@ -1,11 +1,15 @@
 import { dirname, join, parse } from 'node:path';
 import { keyTypeOf, probeMembers } from '../base/tls/member-probe.ts';
 import { readPkiFolder } from '../base/tls/pki-folder.ts';
+import { clientOptions } from '../base/tls/tls-context.ts';
 import { loadTlsFiles } from '../base/tls/tls-files.ts';
+import { clientFilesOf } from '../clusters/client-files.ts';
 import type { Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { GATEWAY_DATA_DIR, isServiceConfig } from '../config/systemd.ts';
 import { portOf } from '../config/virtual-urls.ts';
+import { isGatewayAt } from '../gateway/forwarding/loop-probe.ts';
+import { addressOf } from '../gateway/settings.ts';
 import {
   credentialsFolder,
   type Identity,
@@ -65,7 +69,7 @@ export async function writeGateway(
   files: NewFiles,
 ): Promise<GatewaySetup> {
   const { out, settings, config, facts } = request;
-  const obstacle = findGatewayObstacle(facts);
+  const obstacle = findGatewayObstacle(facts) ?? (await findOtherGateway(config));
   if (obstacle !== undefined) return { kind: 'impossible', obstacle };
   const file = gatewayFileOf(out);
   const existing = readIfExists(file);
@@ -89,6 +93,24 @@ export async function writeGateway(
     shareWithService({ out: file, dropIn: GATEWAY_DROP_IN }, all, identities, files);
   }
   return { kind: 'written', file, ...gateway };
+}
+
+/** A gateway does not forward to another one, because connections could loop. Returns a clause. */
+async function findOtherGateway(config: Config): Promise<string | undefined> {
+  for (const side of SIDES) {
+    const tls = clientOptions(await loadTlsFiles(clientFilesOf(side, config)));
+    const probes = config[`${side}Endpoints`].map(url => {
+      const address = addressOf(url);
+      const secure = isSecure(url) ? { ...tls, host: address.host } : undefined;
+      return isGatewayAt(address, { tls: secure, signal: new AbortController().signal });
+    });
+    // `preflight` reports an endpoint that does not respond.
+    const results = await Promise.allSettled(probes);
+    const answers = results.flatMap(each => (each.status === 'fulfilled' ? each.value : []));
+    if (answers.length > 0 && answers.every(Boolean))
+      return `--${side}-endpoints leads to another gateway, so connections could loop. List the members' own client URLs to get one`;
+  }
+  return undefined;
 }
 
 /** A missing signature does not hold up the service, whose own certificates are complete by now. */

@@ -4,7 +4,7 @@ import type { Config } from '../config/options.ts';
 import { GATEWAY_CONFIG, PACKAGED_CONFIG } from '../config/systemd.ts';
 import type { Identity } from './certificates.ts';
 import type { Choice, Facts } from './facts.ts';
-import { type Settings, SIDE_NAMES, SIDES } from './request.ts';
+import { type Settings, SIDES } from './request.ts';
 
 /* Decides whether a new pair can have gateways, and their configuration and login. Pure. */
 
@@ -32,7 +32,7 @@ export function findGatewayObstacle(facts: Facts): string | undefined {
     return 'the keys have other names at the standby';
   const proxied = SIDES.find(side => facts[side].members.every(each => each.peerUrls.length === 0));
   if (proxied === undefined) return undefined;
-  return `--${proxied}-endpoints leads to a proxy, which hides the role of the ${SIDE_NAMES[proxied]}'s cluster. A gateway needs the members' own client URLs`;
+  return `--${proxied}-endpoints leads to a proxy, which hides whether its cluster is a standby. List the members' own client URLs to get one`;
 }
 
 /** Returns where the operator must create the gateway's user, and where the gateway logs in. */

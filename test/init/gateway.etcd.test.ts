@@ -32,6 +32,8 @@ const certificateAt = (path = ''): X509Certificate => new X509Certificate(readFi
 async function expectWorkingGateway(site: Site, output: string): Promise<void> {
   const [, command = ''] = /^ {2}etcd-syncer (gateway .*)/m.exec(output) ?? [];
   expect(command, output).not.toBe('');
+  // Replica mode does not pair two empty clusters.
+  await site.source.etcdctl(['put', '/shop/a', 'value']);
   await using _service = site.start(['run', '--config=etcd-syncer.yaml']);
   // The written port may be another test's choice too.
   const listen = `--listen-addr=127.0.0.1:${await freePort()}`;
@@ -40,7 +42,7 @@ async function expectWorkingGateway(site: Site, output: string): Promise<void> {
     const { output } = await site.exec(['status', '--gateway', '--json']);
     const { serving, clusters, problems } = (JSON.parse(output) as GatewayStatus).gateway;
     const members = Object.values(clusters).flatMap(each => each.members);
-    const isPaired = !problems.some(text => text.includes('pair'));
+    const isPaired = !problems.some(text => text.includes('would not see a failover'));
     return serving === 'source' && isPaired && members.every(each => each.healthy && !each.error);
   };
   await until(readsBoth, 'the gateway').catch((cause: unknown) => {

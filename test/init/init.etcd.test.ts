@@ -1,14 +1,7 @@
 // @module-tag ci
 
 import { X509Certificate } from 'node:crypto';
-import {
-  cpSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import { cpSync, mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
@@ -19,7 +12,7 @@ import { loadConfig } from '../../src/config/load.ts';
 import { DataDir } from '../../src/storage/data-dir/data-dir.ts';
 import { binariesFor } from '../kit/binaries.ts';
 import { Authority, CertificateFolder } from '../kit/certs.ts';
-import { EtcdCluster } from '../kit/cluster.ts';
+import type { EtcdCluster } from '../kit/cluster.ts';
 import { clientFlags, memberTls } from '../kit/etcd-pki.ts';
 import { FaultLink } from '../kit/fault-link.ts';
 import { longTest } from '../kit/long.ts';
