@@ -142,6 +142,22 @@ longTest('an object is not restored into a terminating namespace, or with its ma
   expect(stdout).toMatch(/its namespace is terminating.*began before the revisions/s);
 });
 
+test('an earlier deletion of a namespace does not hide a later loss in it', async () => {
+  await using etcd = await start();
+  const { cluster } = etcd;
+  const [namespace, secret] = ['/registry/namespaces/ci', '/registry/secrets/ci/new'];
+  await write(cluster, 'put', namespace, '{"metadata":{}}');
+  await write(cluster, 'del', namespace);
+  for (const key of [namespace, secret]) await write(cluster, 'put', key, '{"metadata":{}}');
+  await etcd.saveBackup();
+  await write(cluster, 'del', secret);
+  const undo = ['undo', '--namespace=ci', '--apply'];
+  expect(await fail(...undo, ...etcd.live, '--deletes')).toContain('HISTORY_NOT_RESTORED');
+  await etcd.compact();
+  await succeed(...undo, ...etcd.backup);
+  expect(await etcd.contents()).toContain(secret);
+});
+
 test('restore defaults to the latest revision', async () => {
   await using etcd = await start();
   const revision = await write(etcd.cluster, 'put', '/a', 'good');

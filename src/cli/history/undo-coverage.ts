@@ -63,6 +63,7 @@ export function describeShortfalls(coverage: Coverage, actions: readonly KeyActi
   const shortfalls = [
     skipped > 0 && `${formatCountOf(skipped, 'key')} ${skipped === 1 ? 'was' : 'were'} skipped`,
     plan.outOfScope > 0 && 'some selected keys were never replicated to this cluster',
+    omitsLaterDeletes(coverage) && "keys were deleted after the namespace's deletion too",
     lacksBounds(coverage) && 'some selected writes could not be searched',
     mayHaveMissed &&
       absent.length > 0 &&
@@ -87,6 +88,14 @@ function unsearchedOf({ timelines, given, scope, backup, lag, isPartial }: Cover
     ...describeUnsearched(timelines, { ...given, infersDeletes }, times?.from),
     ...(lag && (hasOpenEnd(given) || isPartial) ? [runnable(later)] : []),
   ];
+}
+
+function omitsLaterDeletes({
+  given,
+  scope: { isDeletion, omitted, selection },
+}: Coverage): boolean {
+  const end = selection.revisions?.to ?? ALWAYS.to;
+  return isDeletion === true && given.onlyDeletes === true && (omitted?.to ?? 0) > end;
 }
 
 /** True if the operator has named revisions or times that the plan has not read. */

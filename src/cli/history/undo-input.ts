@@ -4,7 +4,7 @@ import { primaryPrefix } from '../../clusters/primary/record.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { snapshotTimeline } from '../../history/replay/raw-timeline.ts';
 import type { Timeline } from '../../history/replay/timeline.ts';
-import type { Selection } from '../../history/selection.ts';
+import type { Interval, Selection } from '../../history/selection.ts';
 import { planFromBackup } from '../../history/undo/backup.ts';
 import { findDeletion } from '../../history/undo/namespace.ts';
 import { RevertPlan } from '../../history/undo/plan.ts';
@@ -53,7 +53,7 @@ export async function readPlan(input: UndoInput): Promise<Planned> {
     namespace === undefined
       ? undefined
       : await findDeletion({ ...input, deletionBegan }, namespace, given);
-  const fromBackup = deletion === undefined ? await readBackup(input, given) : undefined;
+  const fromBackup = await readBackup(input, given, deletion);
   if (fromBackup !== undefined) return fromBackup;
 
   const scope = await findScope({ ...input, given, namespace, deletion });
@@ -77,20 +77,29 @@ export async function readPlan(input: UndoInput): Promise<Planned> {
   return { plan: recent ?? (await RevertPlan.read(options)), given, scope, first, last, nameOf };
 }
 
-/** Returns undefined without a backup, or if it has only the deletes of the selected keys. */
-async function readBackup(input: UndoInput, given: Selection): Promise<Planned | undefined> {
+/**
+ * Returns undefined without a backup, if it has only the deletes of the selected keys, or if their
+ * namespace's deletion ended after it.
+ */
+async function readBackup(
+  input: UndoInput,
+  given: Selection,
+  deletion: Interval | undefined,
+): Promise<Planned | undefined> {
   const { flags, timelines, cluster, context, workspace } = input;
   const path = backupOf(flags);
   if (path === undefined) return undefined;
+  const backup = await snapshotTimeline(path);
+  if (deletion !== undefined && deletion.to > (backup.rowsUpTo ?? 0)) return undefined;
   // Unlike the file itself, a log that continues it names its cluster.
   const first = required(timelines[0], 'a timeline');
   const nameOf = findMapping(context.config, cluster, first, flags.allowCluster);
   const selection = selectionFor(input, nameOf);
   const options = { selection, nameOf, deletionBegan: flags.deletionBegan, workspace };
-  const { plan, deletedBefore } = await planFromBackup(await snapshotTimeline(path), options);
+  const { plan, deletedBefore } = await planFromBackup(backup, options);
   if (plan.revisions === undefined) {
     await plan[Symbol.asyncDispose]();
-    if (deletedBefore > 0) return undefined;
+    if (deletedBefore > 0 || deletion !== undefined) return undefined;
     throw new SyncerError('HISTORY_NOT_RESTORED', `${path} has none of the selected keys`);
   }
   const scope = { selection, isInferred: false };
