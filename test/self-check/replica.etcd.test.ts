@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import { binariesFor } from '../kit/binaries.ts';
 import { longTest } from '../kit/long.ts';
+import { outputOf } from '../kit/program.ts';
 import { ReplicaPair } from '../kit/replica-pair.ts';
 import { PASSWORD, Primary, put } from './primary.ts';
 
@@ -10,7 +11,7 @@ import { PASSWORD, Primary, put } from './primary.ts';
 async function verdictAfter(
   [source, standby]: readonly [string, string],
   provoke: (primary: Primary) => Promise<void>,
-): Promise<string | undefined> {
+) {
   await using pair = await ReplicaPair.start({
     programs: await binariesFor(source),
     standbyPrograms: await binariesFor(standby),
@@ -27,19 +28,28 @@ async function verdictAfter(
   primary.startLoad();
   await provoke(primary);
   await syncer.until(({ verdict }) => verdict?.code === 'STANDBY_DIFFERS');
-  return (await syncer.status()).verdict?.text;
+  await primary.stopLoad();
+  const plan = await outputOf([
+    'promote',
+    '--accept-loss',
+    '--dry-run',
+    '--json',
+    ...pair.operatorArgs,
+  ]);
+  return { verdict: (await syncer.status()).verdict?.text, plan: JSON.parse(plan) };
 }
 
 test('a member that refuses a write which the primary accepts is noticed under load', async () => {
-  const verdict = await verdictAfter(['3.5.16', '3.5.30'], async primary => {
+  const { verdict, plan } = await verdictAfter(['3.5.16', '3.5.30'], async primary => {
     const nested = { request_txn: { success: [{ request_put: put('x/1') }] } };
     expect(await primary.as('tenant', 'KV/Txn', { success: [nested] })).toBe('ok');
   });
   expect(verdict).toContain('revision');
+  expect(plan.highest_revision - plan.destination_revision).toBe(1);
 });
 
 longTest('so is one that refuses a change of roles, which has no revision', async () => {
-  const verdict = await verdictAfter(['3.5.30', '3.6.14'], async primary => {
+  const { verdict } = await verdictAfter(['3.5.30', '3.6.14'], async primary => {
     await primary.alarm('Activate', 'Nospace');
     expect(await primary.as('tenant', 'Auth/RoleAdd', { name: 'new' })).toBe('ok');
     await primary.alarm('Deactivate', 'Nospace');
@@ -48,7 +58,7 @@ longTest('so is one that refuses a change of roles, which has no revision', asyn
 });
 
 longTest('so is one that refuses to grant a lease', async () => {
-  const verdict = await verdictAfter(['3.5.30', '3.6.14'], async primary => {
+  const { verdict } = await verdictAfter(['3.5.30', '3.6.14'], async primary => {
     // Up to 3.5, clearing one alarm lifts both.
     await primary.alarm('Activate', 'Nospace');
     await primary.alarm('Activate', 'Corrupt');

@@ -88,6 +88,8 @@ export class ReplicaPromotion implements Promotion {
    * the learner; undefined if unknown.
    */
   #missedWrites: number | undefined;
+  /** 0 unless the source has answered. */
+  #sourceRevision = 0;
   #reported: RevisionReport | undefined;
   #skipPlan: SkipPlan | undefined;
   /** True if this failover has ended a rehearsal, whose clients may still be connected. */
@@ -120,7 +122,7 @@ export class ReplicaPromotion implements Promotion {
       restartClock: () => {
         this.#startedMs = performance.now();
       },
-      readSourceRevision: () => this.#readRevision(() => options.standby.sourceRevision()),
+      readSourceRevision: () => this.#readRevision(() => this.#commonRevision()),
     });
   }
 
@@ -188,7 +190,7 @@ export class ReplicaPromotion implements Promotion {
       unapplied:
         isComplete || willSendAll || this.request.rehearsal ? 0 : Math.max(0, received - confirmed),
       revision: this.#revision,
-      highest_revision: this.#revision + this.#lostWrites,
+      highest_revision: Math.max(this.#revision + this.#lostWrites, this.#sourceRevision),
       destination_revision: this.#standbyRevision,
       ...(this.#skipPlan &&
         this.request.dryRun && { revisions_to_skip: this.#skipPlan.written + this.#skipPlan.jump }),
@@ -420,6 +422,14 @@ export class ReplicaPromotion implements Promotion {
     const { standby, onRehearsal } = this.#options;
     await standby.markComplete();
     await onRehearsal?.(isResumed ? undefined : this.#seconds);
+  }
+
+  /** A standby that has caught up is at the source's revision, unless it has refused some entries. */
+  async #commonRevision(): Promise<number> {
+    const { standby } = this.#options;
+    this.#sourceRevision = await standby.sourceRevision();
+    const differs = standby.problems.some(({ code }) => code === 'STANDBY_DIFFERS');
+    return differs ? await standby.standbyRevision() : this.#sourceRevision;
   }
 
   /** Reads the revision for the report. A failure must not stop the promotion. */

@@ -90,7 +90,8 @@ function describeOutcome(status: Status, situation: Situation): Failover {
     delay,
     isMissingWrites || isUnmet('source')
       ? `Any writes to the primary ${since} may be lost.`
-      : 'Only writes that have not reached etcd-syncer would be lost.',
+      : verdict?.code !== 'STANDBY_DIFFERS' &&
+        'Only writes that have not reached etcd-syncer would be lost.',
     ...[...shown].map(risk => `${capitalize(risk)}.`),
     status.revision_skip &&
       describeSkip(status.revision_skip, configurationIn(status), status.promotion_options),
