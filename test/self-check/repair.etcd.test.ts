@@ -111,7 +111,7 @@ test('a passive instance copies the repaired state', async () => {
   expect(passive.output).not.toContain('STANDBY_DIFFERS');
 });
 
-longTest("the history continues from the repair's snapshot", async () => {
+longTest('the history leaves out the wrong results, and continues from the repair', async () => {
   await using pair = await Pair.start({
     ...releases,
     syncerArgs: ['--history-retention=1h'],
@@ -122,7 +122,14 @@ longTest("the history continues from the repair's snapshot", async () => {
   await syncer.until(isVerified);
   const added = syncer.untilLogged('added a base to the history');
   await sendRejectedPut(source);
+  await source.etcdctl(['put', 'second-revision', '1']);
   await added;
+  // The wrong build takes revision 2 for the rejected put.
+  const undo = ['undo', `--data-dir=${syncer.dataDir}`, `--endpoints=${source.endpoints}`];
+  await using plan = new Program([...undo, '--revisions=2'], {}, { main: await wrongBuild() });
+  expect(await plan.exited(), plan.stderr).toBe(0);
+  expect(plan.stderr).toContain('the self-check has found a wrong result');
+  expect(plan.stdout).toContain('second-revision');
   await source.etcdctl(['put', 'later', '1']);
   const { header } = JSON.parse(await source.etcdctl(['get', 'later', '-w', 'json']));
   const out = join(syncer.dataDir, 'restored.db');

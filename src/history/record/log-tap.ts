@@ -6,7 +6,7 @@ import type { Storage } from '../../storage/data-dir/storage.ts';
 import type { LogObserver, Segment } from '../../storage/log/segment.ts';
 import { listTimelines, pathOf, type TimelineFolder, unlessMissing } from '../store/layout.ts';
 import { hasSnapshot } from '../store/retention.ts';
-import { factsFile } from '../store/source-facts.ts';
+import { factsFile, type Mistake } from '../store/source-facts.ts';
 import { type Switchover, switchoverFile } from '../store/switchover.ts';
 import { type TimeMark, TimeMarkWriter } from '../store/time-marks.ts';
 import { Arrivals } from './arrivals.ts';
@@ -40,6 +40,8 @@ interface OpenTimeline {
  */
 export class LogTap implements LogObserver {
   readonly source: RecordedLog;
+  /** Those that this process has found in the results of the log's entries. */
+  mistakes: readonly Mistake[] = [];
   readonly #root: string;
   readonly #onFailed: (error: unknown) => void;
   readonly #switchover: () => Switchover | undefined;

@@ -29,7 +29,7 @@ import {
   sizeOf,
   type Usage,
 } from '../store/retention.ts';
-import { factsFile, withObservation } from '../store/source-facts.ts';
+import { factsFile, type Mistake, withObservation } from '../store/source-facts.ts';
 import type { Switchover } from '../store/switchover.ts';
 import { CLOCK_WAS_AHEAD, isInFuture } from '../store/time-marks.ts';
 import { BaseMaker } from './base-maker.ts';
@@ -128,6 +128,12 @@ export class HistoryRecorder {
     const isDue = this.#bases.isBusy || isBaseDue(current, Date.now(), this.#options);
     const { isWorking } = this.#bases;
     return { base: current.bases.at(-1), isNextDue: isDue && this.#mayRetry, isWorking };
+  }
+
+  /** Keeps commands from replaying entries whose results would be wrong. */
+  noteMistake(log: RecordedLog['log'], mistake: Mistake): void {
+    for (const tap of this.#taps)
+      if (tap.source.log === log) tap.mistakes = [...tap.mistakes.slice(-1), mistake];
   }
 
   /** Makes a pending snapshot the next base, because replaying the entries before it gave a wrong result. */
@@ -287,6 +293,7 @@ async function storeFacts({ dir, bases, lastIndex }: TimelineFolder, tap: LogTap
     // Entries that arrive late may be from before an upgrade.
     versions: tap.isCurrent ? await tap.source.versions() : [],
     readings: tap.source.settled.entries.readings,
+    mistakes: tap.mistakes,
   };
   await file.writeIfChanged(withObservation(facts, observation));
 }

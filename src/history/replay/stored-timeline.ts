@@ -3,6 +3,7 @@ import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { NEW_AUTH_STATE } from '../../base/model/auth.ts';
 import type { AuthState } from '../../base/model/changes.ts';
 import { required } from '../../base/util/required.ts';
+import type { Entry } from '../../etcd/wire/types.ts';
 import { SnapshotFile } from '../../storage/snapshot/snapshot-file.ts';
 import { damaged } from '../store/damaged.ts';
 import {
@@ -14,7 +15,7 @@ import {
   type TimelineFolder,
   unlessMissing,
 } from '../store/layout.ts';
-import { factsFile } from '../store/source-facts.ts';
+import { factsFile, trustedUpTo } from '../store/source-facts.ts';
 import { TimeMarks } from '../store/time-marks.ts';
 import { SegmentReader } from './segment-reader.ts';
 import type { ReplayInput, Timeline } from './timeline.ts';
@@ -83,6 +84,8 @@ async function openInput(folder: TimelineFolder, base: Base, commit: number): Pr
   const { dir, clusterId } = folder;
   const facts = await factsFile(dir).read();
   if (facts === undefined) throw damaged(factsFile(dir).path, 'the file is missing');
+  const trusted = trustedUpTo(facts, base.index);
+  if (trusted < base.index) throw distrusted(trusted);
   // In this order, the segments hold every entry that has a mark.
   const marks = await readMarks(dir, base);
   const { segments } = await listFiles(dir);
@@ -103,8 +106,19 @@ async function openInput(folder: TimelineFolder, base: Base, commit: number): Pr
     await close();
     throw error;
   }
-  const entries: ReplayInput['entries'] = () => reader.entries(base.index, lastIndex);
+  async function* entries(): AsyncGenerator<readonly Entry[]> {
+    for await (const batch of reader.entries(base.index, lastIndex)) {
+      const isTrusted = (batch.at(-1)?.index ?? 0) <= trusted;
+      yield isTrusted ? batch : batch.filter(({ index }) => index <= trusted);
+      if (!isTrusted) throw distrusted(trusted);
+    }
+  }
   return { snapshot, facts, marks, lastIndex, entries, [Symbol.asyncDispose]: close };
+}
+
+function distrusted(index: number): SyncerError {
+  const text = `the history cannot be replayed between raft index ${index} and its next base, because the self-check has found a wrong result there`;
+  return new SyncerError('HISTORY_DAMAGED', text);
 }
 
 function pathsAfter(files: readonly StoredFile[], { index }: Base): string[] {

@@ -12,10 +12,14 @@ const FACTS = z.object({
   eras: z.array(z.object({ after: NATURAL, versions: z.array(z.string()) })),
   /** The readings that replication chose for ambiguous entries. */
   readings: z.array(z.object({ index: NATURAL, term: NATURAL, reading: z.string() })),
+  /** The self-check has found a wrong result of some entry in each of these ranges. */
+  mistakes: z.array(z.object({ after: NATURAL, last: NATURAL })).optional(),
 });
 
 /** What decides an entry's result, besides the entry and the data before it. */
 export type SourceFacts = Readonly<z.infer<typeof FACTS>>;
+
+export type Mistake = NonNullable<SourceFacts['mistakes']>[number];
 
 /** Its format number covers all files of the timeline in `dir`. */
 export function factsFile(dir: string): AtomicFile<SourceFacts> {
@@ -37,6 +41,7 @@ export interface Observation {
   /** Empty if unknown. */
   readonly versions: readonly string[];
   readonly readings: Readonly<SourceFacts['readings']>;
+  readonly mistakes?: readonly Mistake[];
 }
 
 /** Adds what the data directory knows now, and forgets the readings of deleted entries. */
@@ -44,9 +49,18 @@ export function withObservation(facts: SourceFacts, seen: Observation): SourceFa
   const versions = [...seen.versions];
   const isNewEra = versions.length > 0 && versions.join() !== facts.eras.at(-1)?.versions.join();
   const readings = new Map([...facts.readings, ...seen.readings].map(each => [each.index, each]));
+  const mistakes = [...(facts.mistakes ?? []), ...(seen.mistakes ?? [])]
+    .filter(({ last }, i, all) => all.findIndex(each => each.last === last) === i)
+    .filter(({ last }) => last >= seen.firstIndex);
   return {
     ...facts,
+    mistakes: mistakes.length > 0 ? mistakes : undefined,
     eras: isNewEra ? [...facts.eras, { after: seen.lastIndex, versions }] : facts.eras,
     readings: [...readings.values()].filter(({ index }) => index > seen.firstIndex),
   };
+}
+
+/** Returns the last entry whose result can be computed from a base. Later bases are the source's own. */
+export function trustedUpTo({ mistakes = [] }: SourceFacts, baseIndex: number): number {
+  return Math.min(...mistakes.filter(({ last }) => baseIndex <= last).map(({ after }) => after));
 }

@@ -1,3 +1,4 @@
+import { isAccessDenied } from '../../base/errors/error-codes.ts';
 import { errorText, SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { RunContext } from '../../config/context.ts';
@@ -125,7 +126,7 @@ export class SelfCheck {
       this.#failure = errorText(error);
       const text = `could not download a snapshot to repair the standby: ${this.#failure}`;
       errors.report(new SyncerError('STANDBY_DIFFERS', text, {}, { cause: error }));
-      delayMs = retryDelayMs(error);
+      delayMs = isAccessDenied(toSyncerError(error).code) ? LOGIN_RETRY_MS : ROUND_MS;
     }
     const downloadMs = performance.now() - startedMs;
     await this.#untilReady();

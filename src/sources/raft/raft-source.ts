@@ -74,7 +74,7 @@ export class RaftSource implements SourceStream {
   readonly #link: SourceLink;
   readonly #space: LogSpace;
   /** The download of a snapshot for a repair, while it lasts. */
-  #repair: { readonly progress: TransferProgress; readonly done: Promise<void> } | undefined;
+  #repair: { readonly progress: TransferProgress; readonly done: Promise<unknown> } | undefined;
 
   constructor(context: RunContext, options: OpenLearner, consumer: SourceConsumer) {
     const { config, logger, errors } = context;
@@ -132,8 +132,13 @@ export class RaftSource implements SourceStream {
         signal: consumer.signal,
       });
     this.model = check && {
-      compare: () => check.compare(),
-      fetchSnapshot: signal => this.#fetchSnapshot(client, signal).then(() => check.recheckItems()),
+      compare: async () => {
+        const result = await check.compare();
+        const mistake = { after: check.verifiedIndex, last: this.committed };
+        if (result.kind === 'differs') this.#context.history?.noteMistake(log, mistake);
+        return result;
+      },
+      fetchSnapshot: async signal => check.startAt(await this.#fetchSnapshot(client, signal)),
     };
     const raftEntries = new RaftEntries({
       onDecided: check && ((entry, applied) => check.sampler.add(entry, applied)),
@@ -263,7 +268,7 @@ export class RaftSource implements SourceStream {
     );
   }
 
-  async #fetchSnapshot(client: EtcdClient, signal: AbortSignal): Promise<void> {
+  async #fetchSnapshot(client: EtcdClient, signal: AbortSignal): Promise<number> {
     const { membership, source, storage } = this.#options;
     const progress = new TransferProgress();
     const done = fetchRepairSnapshot(this.#context, {
@@ -276,7 +281,7 @@ export class RaftSource implements SourceStream {
       signal,
     });
     this.#repair = { progress, done };
-    await done.finally(() => (this.#repair = undefined));
+    return await done.finally(() => (this.#repair = undefined));
   }
 
   /**

@@ -135,9 +135,9 @@ export const REPLICA_ERRORS = {
     what: "The primary's entries had another result at the standby than at the primary, or may have had. Replication continues and a failover is possible, but it might not give clients the primary's data.",
     why: 'In mirror mode, the primary runs an etcd release that applies some request in a way that etcd-syncer does not know, or it could not be asked about an ambiguous entry. In replica mode, the clusters run releases that check permissions differently (`STANDBY_RELEASE_DIFFERS`). In either mode, a database may be corrupt.',
     action:
-      'Run the same etcd release on both sides, and check the primary with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/replica-mode.md). It receives a snapshot, and the error clears once the data matches.',
+      'Run the same etcd release on both sides, and check the primary with `etcdctl --endpoints=SOURCE endpoint hashkv --cluster`. Then stop each standby member that differs, move its etcd data directory aside, and start it as after a lost disk (docs/replica-mode.md). A standby with one member must be replaced with a new cluster. The member receives a snapshot, and the error clears once the data matches.',
     actionIn: {
-      raft: "Leave etcd-syncer running: it repairs the standby from a snapshot, which needs the root role at the primary. If the difference returns, upgrade etcd-syncer, or use --source=watch until a release knows the primary's version. Please report a bug with the message and that version.",
+      raft: "Leave etcd-syncer running: it repairs the standby from a snapshot. That needs the root role at the primary: if the message says that permission is denied, restart etcd-syncer with such a --source-user. If the difference returns, upgrade etcd-syncer, or use --source=watch until a release knows the primary's version. Please report a bug with the message and that version.",
     },
     effect: 'reported',
     appliesTo: ['raft', 'replica'],

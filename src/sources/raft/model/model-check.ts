@@ -54,17 +54,28 @@ type Attempt = (client: EtcdClient) => Promise<Comparison>;
 export class ModelCheck {
   readonly sampler = new Sampler();
   readonly #options: ModelCheckOptions;
+  /**
+   * The state's index at the last two matches of keys. Only the earlier one is certain, since a wrongly
+   * refused entry shows only in the revisions of later ones.
+   */
+  #matched: readonly [number, number] = [0, 0];
   #sweepFrom: ByteString = FROM_KEY;
   /** The users and roles under which the login could not read all keys. */
   #deniedUnder: AuthState | undefined;
 
   constructor(options: ModelCheckOptions) {
     this.#options = options;
-    this.recheckItems();
+    this.startAt(options.state.resolved.index);
   }
 
-  /** For entries that the sampler has not seen: those before this process, or in a snapshot. */
-  recheckItems(): void {
+  /** The entries up to this one have had the right results, as far as is known. */
+  get verifiedIndex(): number {
+    return this.#matched[0];
+  }
+
+  /** Call this for entries that the sampler has not seen: those before this process, or in a snapshot. */
+  startAt(index: number): void {
+    this.#matched = [index, index];
     const hasAuth = this.#options.state.auth.revision > 1;
     this.sampler.addItems([{ kind: 'leases' }]);
     if (hasAuth) this.sampler.addItems([{ kind: 'auth-revision' }]);
@@ -74,6 +85,7 @@ export class ModelCheck {
     const { client, state, logger } = this.#options;
     const question = this.sampler.next();
     const attempt = this.#attemptAt(question);
+    const { index } = state.resolved;
     let result: Comparison;
     try {
       result = await attempt(client);
@@ -91,8 +103,11 @@ export class ModelCheck {
       this.sampler.repeat(question);
       return { kind: 'divided', reason: result.reason };
     }
+    if (result.kind !== 'same') return result;
     // Only keys show that the revision is right.
-    return result.kind === 'same' && question.about === 'item' ? INCONCLUSIVE : result;
+    if (question.about === 'item') return INCONCLUSIVE;
+    this.#matched = [this.#matched[1], index];
+    return result;
   }
 
   #attemptAt(question: Question): Attempt {

@@ -30,12 +30,12 @@ export interface RepairSnapshotOptions {
 /**
  * Downloads a snapshot that is newer than every entry committed so far, and adds it to the pending
  * snapshots. Unlike one from the leader, it leaves the log alone: the entries are right, and only
- * their computed results are not.
+ * their computed results are not. Returns its index.
  */
 export async function fetchRepairSnapshot(
   context: RunContext,
   options: RepairSnapshotOptions,
-): Promise<void> {
+): Promise<number> {
   const { client, sizes, storage, learnerId, committed, progress, signal } = options;
   const { log, snapshots, settled } = storage;
   const minIndex = committed() + 1;
@@ -74,6 +74,7 @@ export async function fetchRepairSnapshot(
       : undefined;
     await stageSnapshot(snapshots, { ...snapshot, position: { index, term }, membership });
     await context.history?.addBase(log, index);
+    return index;
   } finally {
     await rm(file, { force: true });
   }
