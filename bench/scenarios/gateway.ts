@@ -1,3 +1,4 @@
+import { connect, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { primaryPrefix } from '../../src/clusters/primary/record.ts';
 import { loadConfig } from '../../src/config/load.ts';
@@ -30,6 +31,8 @@ const CONNECTIONS = 5_000;
 /** Each fills several megabytes of the kernel's buffers. */
 const STALLED_CLIENTS = 100;
 const STALL_MS = 2_000;
+const HELD_MS = 10_000;
+const HELD_WRITE = Buffer.alloc(1_024);
 /** More than the kernel buffers for a connection through a gateway. */
 const DATABASE_MIB = 32;
 const SNAPSHOT = '/etcdserverpb.Maintenance/Snapshot';
@@ -49,6 +52,7 @@ export const gateway: Scenario = {
   run: options =>
     rounds(options, [
       ...variantsOf('forwarding', [SYNCER_GATEWAY, ETCD_GATEWAY], ETCD_GATEWAY, measureForwarding),
+      { name: 'etcd-syncer, holding', isSyncer: true, measure: measureHold },
       ...[MIRROR_MODE, REPLICA_MODE].map(mode => ({
         name: `${mode.name}, failover`,
         isSyncer: true,
@@ -130,6 +134,24 @@ async function measureMemory(
   } finally {
     for (const client of clients) client.close();
   }
+}
+
+async function measureHold(options: ScenarioOptions): Promise<Figures> {
+  await using source = await startSource(options);
+  await using destination = await startDestination(options);
+  const endpoints = { source: source.endpoints, destination: destination.endpoints };
+  await using running = await startGateway(options, SYNCER_GATEWAY, endpoints);
+  await Promise.all(source.members.map(member => member.stop('SIGKILL')));
+  const { hostname, port } = new URL(running.url);
+  // The gateway resets a client that sends too much, which then connects again.
+  const open = (): Socket => connect(Number(port), hostname).on('error', () => undefined);
+  let clients = Array.from({ length: scaled(options, CONNECTIONS, 100) }, open);
+  for (const endMs = nowMs() + scaled(options, HELD_MS, 500); nowMs() < endMs; await sleep(100)) {
+    clients = clients.map(client => (client.destroyed ? open() : client));
+    for (const client of clients) client.write(HELD_WRITE);
+  }
+  for (const client of clients) client.destroy();
+  return { held_rss_mb: peakRssBytes(running.pid) / MIB };
 }
 
 async function measureFailover(
