@@ -67,6 +67,18 @@ test('a doubt blocks a planned promotion, and a failover names it and applies th
   await using setup = await startDoubting();
   const { source, destination, syncer } = setup.pair;
   expect((await setup.promote(['--dry-run'])).status.hindrances).toContainEqual(DOUBT);
+  await expect.poll(() => destination.etcdctl(['get', '--prefix', '__etcd'])).toContain('"doubt"');
+  const clusters = [
+    `--source-endpoints=${source.endpoints}`,
+    `--dest-endpoints=${destination.endpoints}`,
+  ];
+  await using check = new Program([
+    'check',
+    '--repair',
+    `--data-dir=${syncer.dataDir}`,
+    ...clusters,
+  ]);
+  expect([await check.exited(), check.stderr]).toEqual([3, expect.stringContaining(DOUBT.code)]);
   await source.etcdctl(['put', 'during-the-repair', '1']);
   await syncer.until(({ lag }) => lag.entries > 0);
   const { code, status } = await setup.promote(['--accept-loss']);

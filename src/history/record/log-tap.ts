@@ -40,8 +40,8 @@ interface OpenTimeline {
  */
 export class LogTap implements LogObserver {
   readonly source: RecordedLog;
-  /** Those that this process has found in the results of the log's entries. */
-  mistakes: readonly Mistake[] = [];
+  /** Wrong results of the log's entries, until the timeline has stored them. */
+  readonly mistakes: Mistake[] = [];
   readonly #root: string;
   readonly #onFailed: (error: unknown) => void;
   readonly #switchover: () => Switchover | undefined;

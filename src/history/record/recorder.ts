@@ -132,8 +132,7 @@ export class HistoryRecorder {
 
   /** Keeps commands from replaying entries whose results would be wrong. */
   noteMistake(log: RecordedLog['log'], mistake: Mistake): void {
-    for (const tap of this.#taps)
-      if (tap.source.log === log) tap.mistakes = [...tap.mistakes.slice(-1), mistake];
+    for (const tap of this.#taps) if (tap.source.log === log) tap.mistakes.push(mistake);
   }
 
   /** Makes a pending snapshot the next base, because replaying the entries before it gave a wrong result. */
@@ -293,7 +292,8 @@ async function storeFacts({ dir, bases, lastIndex }: TimelineFolder, tap: LogTap
     // Entries that arrive late may be from before an upgrade.
     versions: tap.isCurrent ? await tap.source.versions() : [],
     readings: tap.source.settled.entries.readings,
-    mistakes: tap.mistakes,
+    mistakes: [...tap.mistakes],
   };
   await file.writeIfChanged(withObservation(facts, observation));
+  tap.mistakes.splice(0, observation.mistakes.length);
 }

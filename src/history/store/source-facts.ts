@@ -49,9 +49,9 @@ export function withObservation(facts: SourceFacts, seen: Observation): SourceFa
   const versions = [...seen.versions];
   const isNewEra = versions.length > 0 && versions.join() !== facts.eras.at(-1)?.versions.join();
   const readings = new Map([...facts.readings, ...seen.readings].map(each => [each.index, each]));
-  const mistakes = [...(facts.mistakes ?? []), ...(seen.mistakes ?? [])]
-    .filter(({ last }, i, all) => all.findIndex(each => each.last === last) === i)
-    .filter(({ last }) => last >= seen.firstIndex);
+  const mistakes = [...(facts.mistakes ?? []), ...(seen.mistakes ?? [])].filter(
+    ({ last }) => last >= seen.firstIndex,
+  );
   return {
     ...facts,
     mistakes: mistakes.length > 0 ? mistakes : undefined,

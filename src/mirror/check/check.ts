@@ -199,6 +199,9 @@ export class Check {
     if (found?.diverged !== undefined) {
       throw new SyncerError('SOURCE_HISTORY_DIVERGED', found.diverged);
     }
+    // The checkpoint's revision may be wrong, and a repair would then delete valid keys.
+    if (found?.doubt !== undefined)
+      throw new SyncerError('STANDBY_DIFFERS', `${found.doubt}: check again after the repair`);
     const isWatched = found?.source === 'watch';
     this.#followsFailback = found?.followsFailback === true;
     const pairs = new AlignedPairs({

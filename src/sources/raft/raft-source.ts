@@ -131,11 +131,12 @@ export class RaftSource implements SourceStream {
         logger,
         signal: consumer.signal,
       });
+    const distrustAfter = (after: number): void =>
+      this.#context.history?.noteMistake(log, { after, last: this.committed });
     this.model = check && {
       compare: async () => {
         const result = await check.compare();
-        const mistake = { after: check.verifiedIndex, last: this.committed };
-        if (result.kind === 'differs') this.#context.history?.noteMistake(log, mistake);
+        if (result.kind === 'differs') distrustAfter(check.verifiedIndex);
         return result;
       },
       fetchSnapshot: async signal => check.startAt(await this.#fetchSnapshot(client, signal)),
@@ -147,6 +148,7 @@ export class RaftSource implements SourceStream {
       profile: () => this.#link.profileAt(state.resolved.index + 1),
       resolver: new AmbiguityResolver({
         reference: source.reference && new ReferenceMember(source.reference),
+        onDoubt: index => distrustAfter(index - 1),
         stillHas: client && ((deleted, before) => stillHas(client, deleted, before)),
         settled,
         logger,

@@ -172,11 +172,13 @@ test.each([
   ],
 ])('for an ambiguous delete, %s', async (_, stillHas, reading, doubt) => {
   const settled = await SettledReadings.open(new DataDir(folder()).settledReadings);
-  const settler = new AmbiguityResolver({ reference: undefined, stillHas, settled, logger });
+  const doubted: number[] = [];
+  const options = { reference: undefined, stillHas, settled, logger };
+  const settler = new AmbiguityResolver({ ...options, onDoubt: index => doubted.push(index) });
   const { state, applied } = ambiguousDelete();
   const chosen = await settler.settle(ENTRY, applied, state, 10);
   expect(chosen.changes).toEqual(reading === 'first' ? applied.changes : []);
   expect(chosen.outcome).toMatchObject({ kind: 'ambiguous', taken: reading });
-  expect(chosen.doubt).toEqual(doubt);
+  expect([chosen.doubt, doubted]).toEqual([doubt, doubt ? [17] : []]);
   expect(settled.get(17, 3)).toBe(reading);
 });

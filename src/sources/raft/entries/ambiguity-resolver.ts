@@ -31,6 +31,8 @@ interface AmbiguityResolverOptions {
   readonly reference: ReferenceMember | undefined;
   /** Returns true if the primary has any of these now. undefined if it can never be asked. */
   readonly stillHas?: ((deleted: Deletions, before: StateReader) => Promise<boolean>) | undefined;
+  /** The result of this entry is a guess. */
+  readonly onDoubt?: (index: number) => void;
   readonly settled: SettledReadings;
   readonly logger: Logger;
 }
@@ -111,15 +113,17 @@ export class AmbiguityResolver {
     const readings = [outcome.taken, ...outcome.readings.filter(name => name !== keeper.reading)];
     const kept = { ...keeper.applied, outcome: { ...outcome, readings, taken: keeper.reading } };
     const doubt = `entry ${index} may have deleted data, which was kept because the primary could not be asked`;
-    if (performance.now() < this.#pausedUntilMs.primary) return { ...kept, doubt };
     try {
-      const timeout = AbortSignal.timeout(PRIMARY_TIMEOUT_MS);
-      return (await orAborted(stillHas(deleted, before), timeout)) ? kept : applied;
+      if (performance.now() >= this.#pausedUntilMs.primary) {
+        const timeout = AbortSignal.timeout(PRIMARY_TIMEOUT_MS);
+        return (await orAborted(stillHas(deleted, before), timeout)) ? kept : applied;
+      }
     } catch (error) {
       this.#pausedUntilMs.primary = performance.now() + PAUSE_MS;
       this.#options.logger.warn({ reason: errorText(error) }, doubt);
-      return { ...kept, doubt };
     }
+    this.#options.onDoubt?.(index);
+    return { ...kept, doubt };
   }
 
   #report(logFields: object, { outcome }: Applied, reason: string): void {
