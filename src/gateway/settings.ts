@@ -77,6 +77,6 @@ export async function refuseOwnAddress(
   throw new SyncerError('CONFIG_INVALID', text);
 }
 
-function localAddresses(): readonly string[] {
+export function localAddresses(): readonly string[] {
   return Object.values(networkInterfaces()).flatMap((all = []) => all.map(each => each.address));
 }

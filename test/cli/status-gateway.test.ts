@@ -85,6 +85,8 @@ test("with a copy of the service's file, a gateway never hides a service that is
   expect(output).not.toContain('replicated');
 
   const restarted = await startGateway('data-gateway');
+  const local = `${pair}data-dir: ${folder.path('data')}\ninitial-advertise-peer-urls: http://127.0.0.1:1\n`;
+  expect(await status(write('lost-disk.yaml', local))).toEqual(NOT_REPLICATED);
   mkdirSync(folder.path('data'));
   expect(await status(config)).toEqual(NOT_REPLICATED);
   expect(await status(config, '--gateway')).toEqual(restarted.shown);

@@ -9,9 +9,8 @@ import {
   formatGatewayStatus,
   type GatewayStatus,
 } from '../../gateway/status.ts';
-import { isMissing } from '../../pair/find/access.ts';
 import { isGatewayDirectory } from '../../pair/find/gateway-directory.ts';
-import { fetchLocalGateway, noGatewayError } from '../../pair/find/gateways.ts';
+import { fetchLocalGateway, isServiceHost, noGatewayError } from '../../pair/find/gateways.ts';
 import { fetchOwnStatus } from '../../pair/own-status.ts';
 import type { RunningSyncer } from '../../server/admin-client.ts';
 import type { Status } from '../../server/status/status.ts';
@@ -74,7 +73,7 @@ export async function fetchStatus(running: Pick<RunningSyncer, 'call'>): Promise
   return (await running.call({ path: '/status' })) as Status;
 }
 
-/** Shows the gateway instead of the service only where no service has run, so that it hides no outage. */
+/** Shows the gateway instead of the service only where no service belongs, so that it hides no outage. */
 async function fetchAny(
   running: RunningSyncer,
   config: Config,
@@ -93,7 +92,7 @@ async function fetchAny(
   } catch (error) {
     const isSilent = error instanceof SyncerError && error.code === 'STATUS_UNREACHABLE';
     if (!isSilent || flags.gateway === true) throw error;
-    const mayMeanGateway = (httpUrl ?? flags.httpListen) === undefined && isMissing(dataDir.path);
+    const mayMeanGateway = (httpUrl ?? flags.httpListen) === undefined && !isServiceHost(config);
     const gateway = mayMeanGateway ? await fetchLocalGateway(config, process.env) : undefined;
     return gateway ?? explainSilence(error, config);
   }

@@ -1,8 +1,11 @@
+import { hostname } from 'node:os';
 import { dirname } from 'node:path';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
+import { hostsOf } from '../../config/hosts.ts';
 import { type Config, OPTIONS } from '../../config/options.ts';
 import { GATEWAY_CONFIG, GATEWAY_DATA_DIR } from '../../config/systemd.ts';
+import { localAddresses } from '../../gateway/settings.ts';
 import type { GatewayStatus } from '../../gateway/status.ts';
 import { openSocket } from '../../server/admin-client.ts';
 import { DataDir } from '../../storage/data-dir/data-dir.ts';
@@ -40,8 +43,18 @@ export async function fetchLocalGateway(
   throw noGatewayError(silent);
 }
 
+/** The service's data directory may have been lost, so its address counts too. */
+export function isServiceHost(config: Config): boolean {
+  if (!isMissing(config.dataDir.path)) return true;
+  const { initialAdvertisePeerUrls, listenPeerUrls } = config;
+  const isDefault = listenPeerUrls.join() === String(OPTIONS.listenPeerUrls.default);
+  const hosts = hostsOf([...initialAdvertisePeerUrls, ...(isDefault ? [] : listenPeerUrls)]);
+  const own = [hostname(), ...localAddresses()];
+  return !isExample(config) && hosts.some(host => own.includes(host));
+}
+
 export function noGatewayError(dataDir: DataDir): SyncerError {
-  const text = `no gateway is running with --data-dir=${dataDir}, or this user may not open that directory`;
+  const text = `no gateway is running with --data-dir=${dataDir}, or this user may not open that directory. A gateway that cannot write there answers only at its --metrics-addr: see its log, or pass that address as --http-url`;
   return new SyncerError('STATUS_UNREACHABLE', text);
 }
 
