@@ -71,7 +71,7 @@ export function decideRoute(
 
   const conflictText =
     conflict &&
-    `${conflict}, so no client is moved: name the primary with \`etcd-syncer promote --confirm-primary=CLUSTER_ID\` on the service's host`;
+    `${conflict}, so no client is moved: ${conflict === disagreement ? 'promote the other pairs too, or ' : ''}name the primary with \`etcd-syncer promote --confirm-primary=CLUSTER_ID\` on the service's host`;
   const problems = [
     !isDecided && conflictText,
     isClosed && describeClosed(claim.record),

@@ -76,7 +76,8 @@ export function buildStatus(facts: Facts): GatewayStatus {
     ...PAIR_SIDES.map(
       side => !facts.rejections[side] && describeUnread(side, members[side], route),
     ),
-    open >= limit && `all ${limit} connections are in use: raise --max-connections`,
+    open >= limit &&
+      `all ${limit} connections are in use: raise --max-connections and \`ulimit -n\``,
     ...facts.problems,
   ].filter(problem => typeof problem === 'string');
   const problems = [...route.problems, ...faults, ...warnings];

@@ -26,6 +26,7 @@ import {
   type GatewayFacts,
   gatewayChoices,
   gatewayFileOf,
+  gatewayLogins,
 } from './gateway-plan.ts';
 import { findFreePorts } from './host.ts';
 import { exists, type NewFiles, readIfExists } from './new-files.ts';
@@ -129,7 +130,8 @@ async function prepareCertificates(
     const pki = { ...readPkiFolder(pkiFolder, side).client, pair: undefined };
     const [{ publicKey }] = await readCertificates(ofService.cert);
     const names = {
-      commonName: GATEWAY_USER,
+      // With auth, etcd's JSON API refuses a certificate that has a common name.
+      commonName: gatewayLogins(facts, config.mode).used.includes(side) ? '' : GATEWAY_USER,
       hosts: [],
       aliases: [NO_ADDRESS],
       isClientOnly: true,

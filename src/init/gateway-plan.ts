@@ -8,7 +8,7 @@ import { type Settings, SIDES } from './request.ts';
 
 /* Decides whether a new pair can have gateways, and their configuration and login. Pure. */
 
-/** Also the common name of the gateway's certificates. */
+/** Also the common name of the gateway's certificates, unless it has a password. */
 export const GATEWAY_USER = 'etcd-syncer-gateway';
 
 /** What a gateway has of its own. */

@@ -117,6 +117,7 @@ export async function issueCertificate(
 
 /** The explicit type keeps the library from reading escapes in the name. */
 function subjectFor({ commonName }: Names): x509.Name {
+  if (commonName === '') return new x509.Name([{ O: [{ utf8String: 'etcd-syncer' }] }]);
   return new x509.Name([{ CN: [{ utf8String: commonName }] }]);
 }
 

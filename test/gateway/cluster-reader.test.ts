@@ -167,6 +167,17 @@ test('a name is followed to a new address only if its cluster is there', async (
   expect(await inUseAfter(reader, 20_000)).toEqual([SECOND]);
 });
 
+test('a restart keeps the earlier address of a name that leads to another cluster', async () => {
+  resolveTo(THIRD);
+  cluster.foreign = THIRD;
+  const [url, identity] = [
+    'http://etcd:1',
+    { clusterId: 1n, memberId: 2n, protocol: 'grpc' },
+  ] as const;
+  await using reader = await newReader([url], [{ url, address: FIRST, identity }]);
+  expect(await inUseAfter(reader, 20_000)).toEqual([FIRST]);
+});
+
 test('overloaded members are used only if none is healthy', async () => {
   await using reader = await startReader();
   failures.set(FIRST, TIMEOUT);

@@ -62,7 +62,7 @@ test('it has client certificates of its own, which no peer port accepts, and --r
 
   for (const side of ['source', 'dest'] as const) {
     const { subject, keyUsage, serialNumber } = certificateAt(settings[`${side}-cert`]);
-    expect([subject, keyUsage]).toEqual(['CN=etcd-syncer-gateway', [CLIENT_AUTH]]);
+    expect([subject, keyUsage]).toEqual(['O=etcd-syncer', [CLIENT_AUTH]]);
     expect(before).not.toContain(serialNumber);
     const isAcceptedAsPeer = async (file: Record<string, unknown>): Promise<boolean> => {
       const [ca, cert, key] = ['cacert', 'cert', 'key'].map(name => `${file[`${side}-${name}`]}`);

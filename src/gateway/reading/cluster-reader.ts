@@ -111,13 +111,8 @@ export class ClusterReader implements AsyncDisposable {
 
   /** The addresses at which this cluster was last found, for the next process. */
   knownOf(clusterId: bigint | undefined): readonly KnownMember[] {
-    const found = this.#members.flatMap(({ url, address, identity }) =>
-      identity ? { url, address, identity } : [],
-    );
-    const isUnresolved = ({ url }: KnownMember): boolean =>
-      this.#urls.some(each => each.url === url && each.members.length === 0);
-    return [...found, ...this.#options.known.filter(isUnresolved)].filter(
-      ({ identity }) => identity.clusterId === clusterId,
+    return this.#members.flatMap(({ url, address, identity }) =>
+      identity && identity.clusterId === clusterId ? { url, address, identity } : [],
     );
   }
 
@@ -161,9 +156,9 @@ export class ClusterReader implements AsyncDisposable {
 
   #urlReaderOf(url: string): UrlReader {
     const options = this.#options;
+    const known = options.known.filter(each => each.url === url);
     const readerOf = (address: string): MemberReader => {
-      const { identity } =
-        options.known.find(each => each.url === url && each.address === address) ?? {};
+      const { identity } = known.find(each => each.address === address) ?? {};
       return new MemberReader({
         ...options,
         url,
@@ -172,7 +167,12 @@ export class ClusterReader implements AsyncDisposable {
         clusterId: () => this.#clusterId,
       });
     };
-    return new UrlReader({ url, readerOf, isUsable: member => this.#usable.includes(member) });
+    return new UrlReader({
+      url,
+      known: known.map(({ address }) => address),
+      readerOf,
+      isUsable: member => this.#usable.includes(member),
+    });
   }
 
   /** Two URLs may have one address, which then counts as `except` does. */

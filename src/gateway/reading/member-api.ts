@@ -1,3 +1,4 @@
+import { status } from '@grpc/grpc-js';
 import { ERROR_CODES } from '../../base/errors/error-codes.ts';
 import { toSyncerError } from '../../base/errors/errors.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
@@ -46,8 +47,9 @@ export async function identifyMember(
     try {
       return { ...(await json.identify(search)), protocol: 'json' };
     } catch (error) {
-      // The gRPC error describes any other failure just as well.
-      if (isLeaderless(error)) throw error;
+      // Unless the JSON API has refused in its own words, the gRPC error says as much.
+      const isRefusal = toSyncerError(error).details.status === status.UNKNOWN;
+      if (isLeaderless(error) || (isRefusal && answer.status === 'rejected')) throw error;
     }
   }
   const { clusterId, memberId } = await overGrpc;

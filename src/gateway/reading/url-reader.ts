@@ -14,6 +14,8 @@ const LOOKUP_MS = 5_000;
 
 export interface UrlReaderOptions {
   readonly url: string;
+  /** The addresses at which an earlier process found members. */
+  readonly known: readonly string[];
   readonly readerOf: (address: string) => MemberReader;
   /** True if clients could be sent to this member. */
   readonly isUsable: (member: MemberReader) => boolean;
@@ -25,7 +27,7 @@ export interface UrlReaderOptions {
  */
 export class UrlReader implements AsyncDisposable {
   readonly url: string;
-  members: readonly MemberReader[] = [];
+  members: readonly MemberReader[];
   /** Why the name has no addresses. */
   error: SyncerError | undefined;
   readonly #options: UrlReaderOptions;
@@ -37,8 +39,9 @@ export class UrlReader implements AsyncDisposable {
     const { host } = addressOf(url);
     this.url = url;
     this.#options = options;
-    if (isIP(host) !== 0) this.members = [readerOf(host)];
-    else this.#lookingUp = startRepeating(signal => this.#lookUp(host, signal), TICK_MS);
+    const isName = isIP(host) === 0;
+    this.members = (isName ? options.known : [host]).map(readerOf);
+    if (isName) this.#lookingUp = startRepeating(signal => this.#lookUp(host, signal), TICK_MS);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -63,7 +66,8 @@ export class UrlReader implements AsyncDisposable {
       address => before.find(each => each.address === address) ?? readerOf(address),
     );
     const former = before.filter(each => !current.includes(each));
-    this.members = [...current, ...(current.some(isUsable) ? [] : former.filter(isUsable))];
+    const kept = former.filter(each => isUsable(each) || each.state.name === 'untried');
+    this.members = current.some(isUsable) ? current : [...current, ...kept];
     this.error = undefined;
     await stop(former.filter(each => !this.members.includes(each)));
   }

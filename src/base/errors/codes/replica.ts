@@ -152,9 +152,9 @@ export const REPLICA_ERRORS = {
   },
   STANDBY_CLIENT_PORT: {
     what: "etcd-syncer cannot use a standby member's client port with the root role. It cannot read that member's revision, quota and alarms. If this affects all members, a failover cannot cancel open watches, whose clients then keep objects that were lost.",
-    why: "A firewall blocks the member's advertised client URL, or the member accepts none of etcd-syncer's certificates, or neither the certificate nor the primary's login has the root role.",
+    why: "A firewall blocks the member's advertised client URL, or the member accepts none of etcd-syncer's certificates, or neither the certificate nor the primary's login has the root role. Or the member runs with --listen-client-http-urls, so that its client port serves no /metrics.",
     action:
-      "Open the standby's client ports to etcd-syncer. If they need other URLs or certificates, set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key, and restart etcd-syncer.",
+      "Open the standby's client ports to etcd-syncer, and run its members without --listen-client-http-urls. If they need other URLs or certificates, set --dest-endpoints, --dest-cacert, --dest-cert and --dest-key, and restart etcd-syncer.",
     effect: 'reported',
     appliesTo: ['replica'],
   },
