@@ -1,12 +1,14 @@
 import type { EtcdBinaries } from '../../kit/binaries-types.ts';
-import { tlsFlags } from '../../kit/etcd-pki.ts';
+import { clientFlags, tlsFlags } from '../../kit/etcd-pki.ts';
 import { until } from '../../kit/until.ts';
 import { etcdImage } from './images.ts';
 import type { Namespace } from './namespace.ts';
+import { gatewayHost } from './release.ts';
 
 const MEMBERS = [0, 1, 2];
 const START_MS = 240_000;
 const METRICS_PORT = 2381;
+const TLS_FILES = { ca: '/tls/ca.crt', cert: '/tls/tls.crt', key: '/tls/tls.key' };
 
 /** Every key that the drill writes has this prefix. */
 export const PREFIX = '/app/';
@@ -50,6 +52,12 @@ export class EtcdSet {
 
   etcdctl(...args: readonly string[]): Promise<string> {
     return this.#namespace.cluster.machine.run([...this.#etcdctl, ...args]);
+  }
+
+  /** The command with which a member's pod is a client of `host`. */
+  etcdctlInPod(host: string): string[] {
+    const tls = this.#namespace.hasTls ? clientFlags('', TLS_FILES) : [];
+    return ['etcdctl', `--endpoints=${this.#scheme}://${host}:2379`, ...tls];
   }
 
   /** The value of each key, followed by its revision if that is asked for. */
@@ -105,7 +113,7 @@ export class EtcdSet {
     await namespace.create('v1', 'Service', this.name, { spec: { ...spec, clusterIP: 'None' } });
     await namespace.create('v1', 'Service', service, { spec });
     const address = await namespace.kubectl('get', 'service', service, '-o=jsonpath={..clusterIP}');
-    const hosts = this.#pods.map(pod => this.#host(pod));
+    const hosts = [...this.#pods.map(pod => this.#host(pod)), gatewayHost(namespace)];
     const tls = await namespace.createTlsSecret(this.name, [...hosts, service, address]);
     this.#etcdctl = [
       this.#programs.etcdctl,
@@ -155,8 +163,7 @@ export class EtcdSet {
   }
 
   #flags(): string[] {
-    const files = { ca: '/tls/ca.crt', cert: '/tls/tls.crt', key: '/tls/tls.key' };
-    const tls = [...tlsFlags('', files), ...tlsFlags('peer-', files)];
+    const tls = [...tlsFlags('', TLS_FILES), ...tlsFlags('peer-', TLS_FILES)];
     return [
       '--name=$(POD)',
       '--data-dir=/data/etcd',

@@ -74,7 +74,11 @@ export class ImageBuilder {
   async buildEtcd(programs: EtcdBinaries): Promise<void> {
     const image = etcdImage(programs);
     if (this.archives.has(image)) return;
-    const lines = [`FROM ${this.#base}`, 'COPY etcd /usr/local/bin/', 'ENTRYPOINT ["etcd"]'];
+    const lines = [
+      `FROM ${this.#base}`,
+      'COPY etcd etcdctl /usr/local/bin/',
+      'ENTRYPOINT ["etcd"]',
+    ];
     await this.#buildFrom(image, dirname(realpathSync(programs.etcd)), lines);
     await this.#export(image);
   }

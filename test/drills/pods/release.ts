@@ -9,7 +9,16 @@ const SETTLE_MS = 240_000;
 const POLL_MS = 3_000;
 
 export const PODS = [`${NAME}-0`, `${NAME}-1`] as const;
-export const SELECTOR = `app.kubernetes.io/name=${NAME},app.kubernetes.io/instance=${NAME}`;
+export const GATEWAYS = `${NAME}-gateway`;
+export const GATEWAY_PODS = [`${GATEWAYS}-0`, `${GATEWAYS}-1`] as const;
+/** Selects the gateways' pods too. */
+export const RELEASE_SELECTOR = `app.kubernetes.io/instance=${NAME}`;
+export const SELECTOR = `app.kubernetes.io/name=${NAME},${RELEASE_SELECTOR}`;
+
+/** The name at which applications reach the gateways. */
+export function gatewayHost({ name }: Namespace): string {
+  return `${GATEWAYS}.${name}.svc`;
+}
 
 /** A version of etcd-syncer. Its image has the tag that its chart expects. */
 export interface Build {
@@ -61,9 +70,9 @@ export class Release {
   }
 
   /** Waits until every pod is up to date, and passes its readiness probe. */
-  async untilRolledOut(): Promise<void> {
+  async untilRolledOut(statefulSet = NAME): Promise<void> {
     const timeout = `--timeout=${SETTLE_MS}ms`;
-    await this.#namespace.kubectl('rollout', 'status', 'statefulset', NAME, timeout);
+    await this.#namespace.kubectl('rollout', 'status', 'statefulset', statefulSet, timeout);
   }
 
   /** Deletes a pod, and waits until its successor is ready and its old address has left the DNS cache. */
@@ -101,7 +110,7 @@ export class Release {
 
   /** The containers that the kubelet had to restart, after a crash or a failed liveness probe. */
   async restarts(): Promise<string[]> {
-    return (await this.#namespace.pods(SELECTOR)).flatMap(({ metadata, status }) =>
+    return (await this.#namespace.pods(RELEASE_SELECTOR)).flatMap(({ metadata, status }) =>
       (status.containerStatuses ?? [])
         .filter(({ restartCount }) => restartCount > 0)
         .map(({ lastState }) => `${metadata.name}, exit code ${lastState.terminated?.exitCode}`),

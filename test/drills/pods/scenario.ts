@@ -2,8 +2,9 @@ import { prefixed } from '../control-plane/checks.ts';
 import type { DrillOptions, Findings } from '../findings.ts';
 import type { Cluster } from './cluster.ts';
 import { EtcdSet } from './etcd-set.ts';
+import * as gateways from './gateways.ts';
 import { Namespace } from './namespace.ts';
-import { Release, SELECTOR } from './release.ts';
+import { RELEASE_SELECTOR, Release } from './release.ts';
 import * as steps from './steps.ts';
 
 export interface Scenario {
@@ -36,9 +37,19 @@ const UPGRADE = {
   'standby only': steps.standbyOnly,
 };
 
+const WITH_GATEWAYS = {
+  install: steps.install,
+  'enable gateways': gateways.enable,
+  'rolling update': gateways.rollingUpdate,
+  failover: steps.failover,
+  'gateways follow': gateways.followFailover,
+  'rolling update without the source': gateways.rollingUpdateWithoutSource,
+};
+
 export const SCENARIOS: readonly Scenario[] = [
   { name: 'mirror-new', mode: 'mirror', tls: 'wildcard', steps: NEW_INSTALLATION },
   { name: 'mirror-upgraded', mode: 'mirror', tls: 'none', steps: UPGRADE },
+  { name: 'mirror-gateways', mode: 'mirror', tls: 'names', steps: WITH_GATEWAYS },
   { name: 'replica-new', mode: 'replica', tls: 'names', steps: NEW_INSTALLATION },
   { name: 'replica-upgraded', mode: 'replica', tls: 'none', steps: UPGRADE },
 ];
@@ -65,7 +76,7 @@ export async function runScenario(
     try {
       await step(pair, results);
     } catch (error) {
-      console.error(await namespace.describe(SELECTOR));
+      console.error(await namespace.describe(RELEASE_SELECTOR));
       throw error;
     }
     results.none('restarted containers', await release.restarts());

@@ -205,29 +205,39 @@ async function checkCommit({ release }: Pair, { commit }: Build, results: Result
   results.check("the pods' commit", isRunning, commits.join(', '));
 }
 
-/** Writes to the primary during `work`. Then checks that both clusters have every acknowledged write. */
-async function whileWriting<T>(pair: Pair, results: Results, work: () => Promise<T>): Promise<T> {
+/** Writes new keys until `work` has ended. */
+export async function writeDuring<T>(
+  put: (key: string) => Promise<unknown>,
+  work: () => Promise<T>,
+): Promise<{ outcome: T; acknowledged: string[]; failures: string[] }> {
   const acknowledged: string[] = [];
-  let failures = 0;
+  const failures: string[] = [];
   let isDone = false;
   const write = async (): Promise<void> => {
     while (!isDone) {
       const key = `${PREFIX}${Date.now()}`;
       try {
-        await pair.primary.etcdctl('put', key, key);
+        await put(key);
         acknowledged.push(key);
       } catch (error) {
         if (!(error instanceof CommandError)) throw error;
-        failures += 1;
+        failures.push(error.stderr);
       }
       await sleep(WRITE_PAUSE_MS);
     }
   };
   const [outcome] = await Promise.all([work().finally(() => (isDone = true)), write()]);
+  return { outcome, acknowledged, failures };
+}
+
+/** Writes to the primary during `work`. Then checks that both clusters have every acknowledged write. */
+async function whileWriting<T>(pair: Pair, results: Results, work: () => Promise<T>): Promise<T> {
+  const put = (key: string): Promise<string> => pair.primary.etcdctl('put', key, key);
+  const { outcome, acknowledged, failures } = await writeDuring(put, work);
   await checkStandby(pair, results);
   const stored = await pair.standby.keys();
   const kept = acknowledged.filter(key => key in stored).length;
-  const shown = `${kept} of ${acknowledged.length}; ${failures} more failed`;
+  const shown = `${kept} of ${acknowledged.length}; ${failures.length} more failed`;
   results.check(
     'acknowledged writes at the standby',
     kept > 0 && kept === acknowledged.length,
