@@ -15,7 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         # The suites of scripts/nightly.ts.
-        suite: [tests, newest-node, mutations, oracle, newest-etcd, faults, drills, applications, simulation, lifecycle, lifecycle-sites, power-loss]
+        suite: [tests, newest-node, mutations, oracle, newest-etcd, faults, drills, applications, gateway, simulation, lifecycle, lifecycle-sites, power-loss]
     runs-on: ubuntu-latest
     timeout-minutes: 360
     steps:
@@ -27,7 +27,7 @@ jobs:
       - uses: ./.github/actions/test-tools
 
       - name: Build the previous release
-        if: matrix.suite == 'tests'
+        if: matrix.suite == 'tests' || matrix.suite == 'gateway'
         run: |
           git worktree add "$RUNNER_TEMP/released" "$(jq -r .commit testdata/surface.json)"
           npm --prefix "$RUNNER_TEMP/released" run setup
@@ -41,6 +41,14 @@ jobs:
             --override-channels --channel conda-forge vault=2.0.1 coredns=1.8.4
           echo "VAULT_BIN=$RUNNER_TEMP/applications/bin/vault" >> "$GITHUB_ENV"
           echo "COREDNS_BIN=$RUNNER_TEMP/applications/bin/coredns" >> "$GITHUB_ENV"
+
+      - name: Install HAProxy and kube-apiserver
+        if: matrix.suite == 'gateway'
+        run: |
+          sudo apt-get install --yes --no-install-recommends haproxy
+          "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/kubernetes" \
+            --override-channels --channel conda-forge kubernetes-server=1.34.3
+          echo "KUBE_APISERVER_BIN=$RUNNER_TEMP/kubernetes/bin/kube-apiserver" >> "$GITHUB_ENV"
 
       # As root, so that the tests can mount small disks and create network namespaces.
       - run: sudo --preserve-env env "PATH=$PATH" npm run test:nightly -- ${{ matrix.suite }}

@@ -7,6 +7,7 @@ import { check } from './check.ts';
 import { controlPlane, controlPlaneSwitchover } from './control-plane/drill.ts';
 import { etcdctl } from './etcdctl.ts';
 import { type Drill, type DrillOptions, Findings } from './findings.ts';
+import { gateway } from './gateway/drill.ts';
 import { kills } from './kills.ts';
 import { kubeadm } from './kubeadm/drill.ts';
 import { kubernetes } from './kubernetes.ts';
@@ -51,6 +52,7 @@ const DRILLS: readonly Drill[] = [
   passwords,
   patroni,
   applications,
+  gateway,
   kubernetes,
   replicaKills,
   replicaPromotions,
@@ -137,7 +139,7 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --timeout <seconds>    time after which lifecycle and power-loss take a pair to be stuck, and
                          applications a client (120)
   --parts <pattern>      run only the parts whose name matches this regular expression, such as
-                         replica-new in the pods drill
+                         replica-new in the pods drill, or frozen in the gateway drill
   --seed <n>             the first seed (1)
   --json <file>          also write the results as JSON
 

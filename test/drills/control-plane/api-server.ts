@@ -36,7 +36,7 @@ export class ApiServer implements AsyncDisposable {
   readonly process: Daemon;
   readonly #admin: Identity;
 
-  private constructor(url: string, process: Daemon, admin: Identity) {
+  constructor(url: string, process: Daemon, admin: Identity) {
     this.url = url;
     this.process = process;
     this.#admin = admin;

@@ -1,4 +1,4 @@
-import { Authority, CertificateFolder } from '../certs.ts';
+import { Authority, CertificateFolder, type CertificateOptions } from '../certs.ts';
 import type { Identity } from '../etcd-pki.ts';
 import { natAddressesOf, PATH_NAMES } from './addresses.ts';
 import type { Host } from './host.ts';
@@ -22,7 +22,11 @@ export class SitesPki implements Disposable {
    * Issues one certificate for the hosts, which is valid on both paths and for the test. It also
    * names their NAT addresses, because etcd checks where a peer's connection comes from.
    */
-  async issue(name: string, hosts: readonly Host[]): Promise<Identity> {
+  async issue(
+    name: string,
+    hosts: readonly Host[],
+    overrides: Partial<CertificateOptions> = {},
+  ): Promise<Identity> {
     const names = hosts.flatMap(host =>
       PATH_NAMES.flatMap(path => [
         host.address(path),
@@ -30,7 +34,7 @@ export class SitesPki implements Disposable {
         ...natAddressesOf(host.site, path),
       ]),
     );
-    const options = { name, hosts: ['127.0.0.1', 'localhost', ...new Set(names)] };
+    const options = { name, hosts: ['127.0.0.1', 'localhost', ...new Set(names)], ...overrides };
     return { ca: this.#ca, ...(await this.#folder.issue(this.#authority, name, options)) };
   }
 

@@ -97,6 +97,11 @@ export class SitePair implements AsyncDisposable {
     return this.#destination as EtcdCluster;
   }
 
+  /** Undefined without TLS. */
+  get pki(): SitesPki | undefined {
+    return this.#pki;
+  }
+
   /** The first instance. */
   get syncer(): Syncer {
     return this.syncers[0] as Syncer;
