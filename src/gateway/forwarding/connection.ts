@@ -39,7 +39,8 @@ export class Connection {
   readonly #owner: ConnectionOwner;
   readonly #client: Socket;
   readonly #requests: Pump;
-  readonly #acceptedMs = performance.now();
+  /** Until when a client that has closed its half is forwarded; undefined if it may have connected long ago. */
+  readonly #promptUntilMs: number | undefined;
   #stage: 'waiting' | 'forwarding' | 'closed' = 'waiting';
   #member: Socket | undefined;
   #target: Target | undefined;
@@ -48,9 +49,13 @@ export class Connection {
   /** The number of checks since the first write that nothing has followed; undefined if there is none. */
   #silentChecks: number | undefined;
 
-  /** @param client an accepted socket that is still paused */
-  constructor(client: Socket, owner: ConnectionOwner) {
+  /**
+   * @param client an accepted socket that is still paused
+   * @param isLate true if it may have spent a while in the listen queue
+   */
+  constructor(client: Socket, owner: ConnectionOwner, isLate: boolean) {
     this.#owner = owner;
+    this.#promptUntilMs = isLate ? undefined : performance.now() + PROMPT_MS;
     const countSent = (bytes: number): void => {
       this.#silentChecks ??= 0;
       owner.countSent(bytes);
@@ -84,7 +89,15 @@ export class Connection {
       this.#owner.onConnectFailed(this, target, error);
     };
     member.on('error', fail);
-    member.once('connect', () => this.#forward(member.off('error', fail), responses));
+    const forward = (): void => {
+      if (this.#target !== undefined && this.#member === member)
+        this.#forward(member.off('error', fail), responses);
+    };
+    // A late client's end is read one turn of the event loop after its request.
+    member.once(
+      'connect',
+      this.#promptUntilMs ? forward : () => setImmediate(setImmediate, forward),
+    );
   }
 
   cancelConnect(): void {
@@ -135,7 +148,7 @@ export class Connection {
     const end = (): void => {
       if (this.#stage === 'waiting') this.reset();
     };
-    const leftMs = this.#acceptedMs + PROMPT_MS - performance.now();
+    const leftMs = (this.#promptUntilMs ?? 0) - performance.now();
     clearTimeout(this.#timer);
     if (leftMs <= 0) end();
     // A connect may have succeeded while the process was busy, and timers run before its event.

@@ -7,6 +7,7 @@ import { Connection, type ConnectionOwner } from './connection.ts';
 import { connectionsWithinFileLimit } from './file-limit.ts';
 import { BufferPool } from './pump.ts';
 import { readDeliveries } from './silent-paths.ts';
+import { StallWatch } from './stalls.ts';
 import { SOCKET_OPTIONS, type Target, Targets } from './targets.ts';
 
 export type { Target };
@@ -84,6 +85,7 @@ export class Forwarder {
       this.#forwarding.delete(connection);
     },
   };
+  readonly #stalls = new StallWatch();
   #checking: AsyncDisposable | undefined;
   #limit: number;
   #nextWarningMs = 0;
@@ -140,6 +142,7 @@ export class Forwarder {
   async close(): Promise<void> {
     this.#targets.replace([]);
     for (const connection of [...this.#waiting, ...this.#forwarding]) connection.reset();
+    this.#stalls[Symbol.dispose]();
     await this.#checking?.[Symbol.asyncDispose]();
     if (this.#server.listening) await this.#server[Symbol.asyncDispose]();
   }
@@ -155,7 +158,7 @@ export class Forwarder {
       return;
     }
     this.#counters.accepted++;
-    const connection = new Connection(socket, this.#owner);
+    const connection = new Connection(socket, this.#owner, this.#stalls.hasJustStalled);
     this.#waiting.add(connection);
     this.#dispatch(connection);
   }

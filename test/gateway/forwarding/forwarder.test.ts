@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -118,6 +119,7 @@ test('spreads connections over the targets', async () => {
 });
 
 test('keeps concurrent transfers intact, also if a member is slow to read', async () => {
+  useFakeClock();
   const member = await startMember('a', () => {});
   const { forwarder, open } = await start([member]);
   const sizes = [0, 1, 2047, 2048, 2049, 2048 + 65_536, MIB, 8 * MIB, 8 * MIB + 1];
@@ -318,6 +320,15 @@ test('a client that closes its half at once is forwarded promptly or never', asy
   expect(forwarder.stats().waiting).toBe(1);
   vi.advanceTimersByTime(PROMPT_MS);
   await until(() => forwarder.stats().open === 0, 'the hold to end');
+});
+
+test('sends nothing for a client that has left while the gateway was frozen', async () => {
+  const { forwarder, port, open } = await start([await startMember('a')]);
+  const client = `net.connect(${port}, '${host}').write('put'); setTimeout(process.exit, 600)`;
+  execFileSync(process.execPath, ['-e', client]);
+  expect(await greeting(open())).toBe('a');
+  await until(() => forwarder.stats().open === 1, 'the first client to be dropped');
+  expect(forwarder.stats()).toMatchObject({ accepted: 2, sentBytes: 0 });
 });
 
 test('all waiting clients together hold a bounded number of bytes', async () => {
