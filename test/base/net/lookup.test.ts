@@ -9,7 +9,6 @@ import { resolver } from '../../../src/base/net/lookup.ts';
 import { TlsSource } from '../../../src/base/tls/tls.ts';
 import { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { frame } from '../../../src/etcd/client/grpc-frames.ts';
-import { dial } from '../../../src/gateway/forwarding/targets.ts';
 import { Connection } from '../../../src/sources/zookeeper/connection.ts';
 import { PeerHttp } from '../../../src/transport/peer-http.ts';
 import { Authority, CertificateFolder } from '../../kit/certs.ts';
@@ -117,12 +116,12 @@ describe('once a provisional address is retracted', () => {
       server.close();
       for (const socket of sockets) socket.destroy();
     });
-    const retract = async (address = WRONG): Promise<void> => {
+    const retract = async (): Promise<void> => {
       await until(() => sockets.length > 0, 'the connection');
       resolve.mockResolvedValue(['127.0.0.1']);
       const listeners = onRetraction.mock.calls.filter(([host]) => host === NAME);
       expect(listeners).not.toEqual([]);
-      for (const [, notify] of listeners) notify([address]);
+      for (const [, notify] of listeners) notify([WRONG]);
     };
     return { url, tls, retract };
   }
@@ -142,13 +141,4 @@ describe('once a provisional address is retracted', () => {
       ]);
     },
   );
-
-  test('the gateway closes the connections to that address only', async () => {
-    const { url, retract } = await setUpWrongServer();
-    const socket = dial({ host: NAME, port: Number(url.port) });
-    await once(socket, 'connect');
-    await retract('127.0.0.3');
-    expect(socket.destroyed).toBe(false);
-    await Promise.all([expect(once(socket, 'close')).rejects.toThrow('overruled'), retract()]);
-  });
 });

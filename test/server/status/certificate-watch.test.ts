@@ -57,10 +57,12 @@ test('exports the expiry of the certificates in use, and logs those that expire 
   const exported = async (): Promise<(readonly [string, number])[]> => {
     const text = await metrics.text();
     const found = text.matchAll(/^etcd_syncer_\w*certificate_expiry\w+\{(.+)\} (\S+)$/gm);
-    return [...found].map(([, labels = '', value]) => [
-      labels,
-      Math.round((Number(value) * 1_000 - Date.now()) / DAY_MS),
-    ]);
+    return [...found]
+      .sort()
+      .map(([, labels = '', value]) => [
+        labels,
+        Math.round((Number(value) * 1_000 - Date.now()) / DAY_MS),
+      ]);
   };
 
   const now = Date.now();
