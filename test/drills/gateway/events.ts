@@ -74,7 +74,7 @@ const longDefragmentation = memberFault('long defragmentation', async (member, h
   await tracer.stop('SIGTERM');
 });
 
-/** The JSON clients behind a proxy time out, and go on at the second host's. */
+/** The JSON clients behind a proxy time out, and retry at the second host's. */
 const hostCutOff: DrillEvent = {
   name: 'host cut off',
   async run({ pair, local }) {

@@ -13,7 +13,7 @@ test("one client's progress does not hide another's stall", () => {
   expect(longestStallMs(observations, PERIOD)).toBe(70);
 });
 
-test('a watch that never resumes stalls until the end, although the writes go on', () => {
+test('a watch that never resumes stalls until the end, although the writes continue', () => {
   const observations = [...at('write', 'a', ...STEADY), ...at('event', 'a', 10)];
   expect(longestStallMs(observations, PERIOD)).toBe(100);
 });
