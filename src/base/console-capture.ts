@@ -1,5 +1,4 @@
 import { setMaxListeners } from 'node:events';
-import { setLogger } from '@grpc/grpc-js';
 import type { Logger } from './logger.ts';
 
 /**
@@ -8,14 +7,9 @@ import type { Logger } from './logger.ts';
  */
 const MAX_LISTENERS = 256;
 
-/**
- * Routes warnings from Node.js and gRPC to the logger. Otherwise they appear unformatted on
- * standard error.
- */
+/** Routes warnings from Node.js to the logger. Otherwise they appear unformatted on standard error. */
 export function captureRuntimeWarnings(logger: Logger): void {
   setMaxListeners(MAX_LISTENERS);
   process.removeAllListeners('warning');
   process.on('warning', ({ name, message }) => logger.warn({ warning: name }, message));
-  const warn = (...args: unknown[]): void => logger.warn({ warning: 'gRPC' }, args.join(' '));
-  setLogger({ error: warn, info: warn, debug: warn });
 }

@@ -1,4 +1,4 @@
-import { urlOf } from '../etcd/client/endpoints.ts';
+import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { StoredClusterIds } from '../storage/data-dir/cluster-ids.ts';
 
 /* Decides which cluster a list of endpoints stands for. This file does no I/O. */

@@ -1,4 +1,4 @@
-import { urlOf } from '../etcd/client/endpoints.ts';
+import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { Config } from './options.ts';
 
 /** Returns the hosts that the options tell this process to connect to, or to listen on. */

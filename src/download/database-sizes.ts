@@ -4,7 +4,7 @@ import { ownEndpoints } from '../clusters/identity.ts';
 import { connectToMember } from '../clusters/member-client.ts';
 import type { Context } from '../config/context.ts';
 import { loadLogin, tlsFilesOf } from '../config/load.ts';
-import { urlOf } from '../etcd/client/endpoints.ts';
+import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
 import { MemberMetrics } from '../etcd/client/member-metrics.ts';

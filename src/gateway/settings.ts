@@ -1,5 +1,5 @@
 import { networkInterfaces } from 'node:os';
-import { SyncerError } from '../base/errors/errors.ts';
+import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { resolver } from '../base/net/lookup.ts';
 import { LOOPBACK } from '../base/util/loopback.ts';
 import type { Context } from '../config/context.ts';
@@ -7,7 +7,7 @@ import { loadLogin, otherLoginOf, type Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import { requireEndpoints } from '../config/required.ts';
 import type { TokenOptions } from '../etcd/client/auth-token.ts';
-import { urlOf } from '../etcd/client/endpoints.ts';
+import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { BySide } from './memory.ts';
 
 /* What the service's options mean for a gateway. */
@@ -79,4 +79,11 @@ export async function refuseOwnAddress(
 
 export function localAddresses(): readonly string[] {
   return Object.values(networkInterfaces()).flatMap((all = []) => all.map(each => each.address));
+}
+
+export function unusable(flag: string): (cause: unknown) => never {
+  return cause => {
+    const text = `could not listen on ${flag}: ${errorText(cause)}`;
+    throw new SyncerError('HTTP_LISTEN', text, {}, { cause });
+  };
 }

@@ -4,7 +4,7 @@ import { LOOPBACK } from '../base/util/loopback.ts';
 import { hostsOf } from '../config/hosts.ts';
 import type { Side } from '../config/load.ts';
 import { isWildcard } from '../config/values.ts';
-import { urlOf } from '../etcd/client/endpoints.ts';
+import { urlOf } from '../etcd/client/endpoint-url.ts';
 import { hasUrl } from '../learner/membership/source-members.ts';
 
 /* Decides which client URLs the configuration lists for a cluster. It does no I/O. */

@@ -6,7 +6,7 @@ import {
   standbyAdvertiseUrls,
   switchoverAdvertiseUrls,
 } from '../config/own-urls.ts';
-import { urlOf } from '../etcd/client/endpoints.ts';
+import { urlOf } from '../etcd/client/endpoint-url.ts';
 import { addressesOf } from '../replica/setup/preflight.ts';
 import { isSecure } from './endpoints.ts';
 import type { Cluster, CommonFacts, Facts } from './facts.ts';

@@ -7,7 +7,7 @@ import { type AlarmName, alarmsIn } from '../clusters/alarms.ts';
 import { type Cluster, destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import { ownEndpoints } from '../clusters/identity.ts';
 import type { Context } from '../config/context.ts';
-import { urlOf } from '../etcd/client/endpoints.ts';
+import { urlOf } from '../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { toId } from '../etcd/client/int64.ts';
 import type { MemberList, MemberLists } from '../server/status/fields/member-list.ts';

@@ -51,7 +51,10 @@ test('logs warnings from Node.js and gRPC as ordinary log lines', () => {
     import { log } from '@grpc/grpc-js/build/src/logging.js';
     import { createLogger } from ${JSON.stringify(LOGGER)};
     import { captureRuntimeWarnings } from ${JSON.stringify(LOGGER.replace('logger.ts', 'console-capture.ts'))};
-    captureRuntimeWarnings(createLogger({ level: 'info', format: 'json' }));
+    import { captureGrpcLog } from ${JSON.stringify(LOGGER.replace('base/logger.ts', 'etcd/client/grpc-log.ts'))};
+    const logger = createLogger({ level: 'info', format: 'json' });
+    captureRuntimeWarnings(logger);
+    captureGrpcLog(logger);
     process.emitWarning('too many listeners');
     log(2, 'too many pings');
   `;

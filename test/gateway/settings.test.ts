@@ -1,4 +1,4 @@
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -41,6 +41,8 @@ test("a directory is a gateway's only until a service uses it", () => {
   const dir = new DataDir(mkdtempSync(join(tmpdir(), 'etcd-syncer-gateway-')));
   onTestFinished(() => rmSync(dir.path, { recursive: true }));
   mkdirSync(dir.gateway.path);
+  expect(isGatewayDirectory(dir)).toBe(true);
+  writeFileSync(dir.options.path, '');
   expect(isGatewayDirectory(dir)).toBe(true);
   mkdirSync(join(dir.path, 'log'));
   expect(isGatewayDirectory(dir)).toBe(false);

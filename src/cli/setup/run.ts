@@ -5,6 +5,7 @@ import { limitHeapGrowth } from '../../base/util/heap.ts';
 import { refuseUnsafeOptions } from '../../config/applicability.ts';
 import { contextOf } from '../../config/context.ts';
 import { configWarnings } from '../../config/warnings.ts';
+import { captureGrpcLog } from '../../etcd/client/grpc-log.ts';
 import { announceService } from '../../pair/find/service-list.ts';
 import { Server } from '../../server/server.ts';
 import { modeOf } from '../modes.ts';
@@ -43,6 +44,7 @@ export function runCommand(parent: Command): void {
       const loaded = settingsOf(options);
       const config = await completeConfig(loaded.config);
       const logger = createServiceLogger(config);
+      captureGrpcLog(logger);
       using _ = logProgress(logger);
       const context = contextOf(config, logger);
       const mode = modeOf(config);

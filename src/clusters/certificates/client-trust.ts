@@ -1,6 +1,6 @@
 import { type Side, tlsFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
-import { urlOf } from '../../etcd/client/endpoints.ts';
+import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import { ownEndpoints } from '../identity.ts';
 import type { MemberTls } from './compare.ts';
 import { type ClusterAccess, observeMembers } from './observe.ts';

@@ -8,7 +8,8 @@ import { clusterIdOf, notEtcd } from './cluster-identity.ts';
 import type { ResponseCompression } from './compression.ts';
 import { EndpointPaths } from './endpoint-paths.ts';
 import { EndpointSelection, type EndpointSelector } from './endpoint-selection.ts';
-import { Endpoints, MAX_RECEIVE_BYTES, urlOf } from './endpoints.ts';
+import { urlOf } from './endpoint-url.ts';
+import { Endpoints, MAX_RECEIVE_BYTES } from './endpoints.ts';
 import {
   type ClientSide,
   fromGrpcError,

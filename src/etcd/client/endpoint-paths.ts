@@ -2,7 +2,8 @@ import type { ServiceError } from '@grpc/grpc-js';
 import { PathReturn } from '../../base/net/paths.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
-import { type Endpoints, urlOf } from './endpoints.ts';
+import { urlOf } from './endpoint-url.ts';
+import { type Endpoints } from './endpoints.ts';
 import { Http2Calls } from './http2-calls.ts';
 import { toId } from './int64.ts';
 

@@ -8,6 +8,7 @@ import {
 } from '@grpc/grpc-js';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { clientOptions } from '../../base/tls/tls-context.ts';
+import { addressOf } from './endpoint-url.ts';
 import { grpcTarget } from './grpc-resolver.ts';
 
 /**
@@ -161,15 +162,4 @@ function secureCredentials(name: string, tls: TlsSource | undefined): ChannelCre
   return credentials.createFromSecureContext(secureContext, {
     checkServerIdentity: (_serverName, certificate) => checkServerIdentity(name, certificate),
   });
-}
-
-/** Normalizes an endpoint to a URL. The scheme defaults to http. */
-export function urlOf(endpoint: string): string {
-  const { host, protocol } = addressOf(endpoint);
-  return `${protocol}://${host}`;
-}
-
-function addressOf(endpoint: string): { readonly host: string; readonly protocol: string } {
-  const [, protocol = 'http', host = endpoint] = /^(https?):\/\/([^/]+)\/?$/.exec(endpoint) ?? [];
-  return { host, protocol };
 }

@@ -5,7 +5,8 @@ import { lookupAt, lookupRotated, resolver, retractionError } from '../../base/n
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { clientOptions } from '../../base/tls/tls-context.ts';
 import type { ResponseCompression } from './compression.ts';
-import { KEEPALIVE_MS, urlOf, WINDOW_BYTES } from './endpoints.ts';
+import { urlOf } from './endpoint-url.ts';
+import { KEEPALIVE_MS, WINDOW_BYTES } from './endpoints.ts';
 import { FrameReader, frame, MessageTooLarge } from './grpc-frames.ts';
 
 /**

@@ -9,7 +9,7 @@ import type { TlsSource } from '../../base/tls/tls.ts';
 import { certificatesOf, findExpiredCertificates, subjectOf } from '../../base/tls/tls-files.ts';
 import type { LearnerConfig } from '../../config/options/learner.ts';
 import type { SourceConfig } from '../../config/options/source.ts';
-import { urlOf } from '../../etcd/client/endpoints.ts';
+import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import { peerCertificateError } from '../membership/peer-certificate.ts';
 
 const CHECK = 'peer certificate';

@@ -2,7 +2,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { printable } from '../../base/util/printable.ts';
 import { shellQuote } from '../../base/util/shell-quote.ts';
 import type { Config } from '../../config/options.ts';
-import { urlOf } from '../../etcd/client/endpoints.ts';
+import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import { addressesOf, describeClusters } from '../describe.ts';
 
 /* Decides which pair is meant by a command that names none. It does no I/O. */

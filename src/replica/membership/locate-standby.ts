@@ -10,7 +10,7 @@ import { loadLogin, type Side, standbyFilesOf } from '../../config/load.ts';
 import type { Config } from '../../config/options.ts';
 import { standbyAdvertiseUrls, switchoverAdvertiseUrls } from '../../config/own-urls.ts';
 import { ANONYMOUS, type Login } from '../../etcd/client/auth-token.ts';
-import { urlOf } from '../../etcd/client/endpoints.ts';
+import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import { isEtcdError } from '../../etcd/client/grpc-errors.ts';
 import { listMembers } from '../../learner/membership/source-members.ts';
 import { type ClusterView, fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';

@@ -11,7 +11,7 @@ import { connectToMember } from '../../clusters/member-client.ts';
 import type { Context } from '../../config/context.ts';
 import { loadLogin, otherLoginOf, tlsFilesOf } from '../../config/load.ts';
 import { ANONYMOUS } from '../../etcd/client/auth-token.ts';
-import { urlOf } from '../../etcd/client/endpoints.ts';
+import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { MemberMetrics } from '../../etcd/client/member-metrics.ts';
 import { fetchMembers, STRAGGLER_MS } from '../../transport/discovery.ts';

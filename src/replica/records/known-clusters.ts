@@ -3,7 +3,7 @@ import type { Member } from '../../base/model/changes.ts';
 import { LOOPBACK } from '../../base/util/loopback.ts';
 import { HEX_ID } from '../../base/util/stored-json.ts';
 import { isWildcard } from '../../config/values.ts';
-import { urlOf } from '../../etcd/client/endpoints.ts';
+import { urlOf } from '../../etcd/client/endpoint-url.ts';
 import { hasUrl } from '../../learner/membership/source-members.ts';
 import { AtomicFile } from '../../storage/data-dir/atomic-file.ts';
 import type { DataDir } from '../../storage/data-dir/data-dir.ts';

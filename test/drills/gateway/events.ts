@@ -244,11 +244,12 @@ async function stepDown(cluster: EtcdCluster, leader: EtcdMember): Promise<void>
   await cluster.etcdctl(['move-leader', id], undefined, [leader.clientUrl]);
 }
 
+/** As in the systemd unit, which then kills the process. */
+const STOP_TIMEOUT_MS = 1_000;
+
 async function restartProxies({ local }: Deployment): Promise<void> {
-  await Promise.all([
-    local.haproxy.restart(),
-    local.gateway.program.kill('SIGTERM').then(() => local.gateway.restart()),
-  ]);
+  const stopping = Promise.race([local.gateway.program.kill('SIGTERM'), sleep(STOP_TIMEOUT_MS)]);
+  await Promise.all([local.haproxy.restart(), stopping.then(() => local.gateway.restart())]);
   await local.gateway.untilServing('source');
 }
 

@@ -15,7 +15,7 @@ import type { HttpConfig } from '../../../config/options/http.ts';
 import type { LearnerConfig } from '../../../config/options/learner.ts';
 import type { ReplicaModeConfig } from '../../../config/options/replica.ts';
 import type { SourceConfig } from '../../../config/options/source.ts';
-import { urlOf } from '../../../etcd/client/endpoints.ts';
+import { urlOf } from '../../../etcd/client/endpoint-url.ts';
 import { httpOptionsOf } from '../../admin-client.ts';
 
 /**
