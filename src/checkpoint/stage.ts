@@ -2,6 +2,8 @@ import type { Checkpoint, Opening } from './types.ts';
 
 /** The writer of the reverse direction's checkpoint, until that direction has started. */
 export const FAILBACK_WRITER = 'failback';
+/** The writer at a destination that has failed over, until an instance has claimed the checkpoint. */
+export const SUCCESSOR_WRITER = 'succession';
 
 /** The state of a mirror, including the step of an unfinished operation, as its checkpoint shows it. */
 export type Stage =

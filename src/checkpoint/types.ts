@@ -55,6 +55,8 @@ export interface Checkpoint {
   readonly opening?: Opening | undefined;
   /** Hash of the filter that the destination was written with; see filterHash. */
   readonly filter?: string | undefined;
+  /** With a filter: covers all keys that the pair writes. */
+  readonly prefix?: ByteString | undefined;
   /**
    * True if users and roles were not replicated, so the destination's are unrelated to the
    * position.
@@ -65,6 +67,17 @@ export interface Checkpoint {
    * must be kept.
    */
   readonly keepsForeign?: boolean | undefined;
+  /** True once another client has been seen to put a key without a lease into a service registry. */
+  readonly hasOtherWriters?: boolean | undefined;
+  /** Identifies the pair's leases where others write too; see mirror/writer/leases/lease-series.ts. */
+  readonly leaseSeries?: readonly bigint[] | undefined;
+  /**
+   * The epoch of the record by which the destination was the primary of another pair when this was
+   * written; 0 if it had none. A higher one means that it has failed over since.
+   */
+  readonly primaryEpoch?: number | undefined;
+  /** True if the pair writes through another address than a member's own, such as a gateway's. */
+  readonly isIndirect?: boolean | undefined;
   /**
    * When `resync` last accepted a new history of the source, as Unix time in milliseconds;
    * undefined if it never has. It serves as an epoch; see validateHistory.
@@ -190,4 +203,9 @@ export interface SeedingMark {
   readonly undo?: boolean | undefined;
   /** Keys that were not written after this destination revision match the source's at `index`. */
   readonly since?: number | undefined;
+  /**
+   * Set after the destination has failed over: the revision of its primary record. It may then lack
+   * writes that it had confirmed, and have keys that the source has deleted.
+   */
+  readonly succession?: number | undefined;
 }

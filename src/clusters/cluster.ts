@@ -16,6 +16,8 @@ import { clientFilesOf } from './client-files.ts';
 import { Identities, type Identity } from './identity.ts';
 import { connectToMember } from './member-client.ts';
 import { describeAbsent, describeMixed } from './messages.ts';
+import { OtherPairsReader } from './primary/other-pairs.ts';
+import { succeeds } from './primary/succession.ts';
 import { Selector } from './selector.ts';
 
 export interface ConnectOptions
@@ -114,6 +116,12 @@ export class Cluster {
   async storedId(): Promise<bigint | undefined> {
     await this.#identities.load(this.#context.logger);
     return this.#identities.storedIdAt(this.endpoints);
+  }
+
+  /** Like `storedId`, but also after the option has been changed to other endpoints. */
+  async lastConfirmedId(): Promise<bigint | undefined> {
+    const side = configuredSide(this.#side, this.#context.config);
+    return (await this.storedId()) ?? this.#identities.storedIdFor(side);
   }
 
   /**
@@ -241,7 +249,19 @@ export class Cluster {
       flag: this.#flag,
       clusterId,
       isOwn: answer => this.#isOwn(answer, tls, expectsCheckpoint).catch(notShown),
+      isSuccessor: (answer, formerId) => this.#isSuccessor(answer, tls, formerId).catch(notShown),
     });
+  }
+
+  /** Only a mirror's destination follows a failover, and never one of its own pair. */
+  async #isSuccessor(answer: Answer, tls: TlsSource, formerId: bigint): Promise<boolean> {
+    const { config, environment } = this.#context;
+    const sourceId = await config.dataDir.clusterId();
+    if (this.#side === 'source' || config.mode === 'replica' || sourceId === undefined)
+      return false;
+    using client = connectToMember(answer.endpoint, tls, loadLogin('dest', config, environment));
+    const pairs = await new OtherPairsReader(config.checkpointPrefix).read(client, [sourceId]);
+    return succeeds(pairs, formerId);
   }
 
   /** The source is the cluster that the data directory belongs to, and the destination has its checkpoint. */

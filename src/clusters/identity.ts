@@ -51,6 +51,13 @@ export class Identity {
       this.#answers.set(answer.endpoint, answer);
   }
 
+  /** Adopts a proven successor. An endpoint that is down will lead there too when it returns. */
+  succeed(answer: Answer): void {
+    this.#answers.clear();
+    this.record(answer);
+    this.clusterId = answer.clusterId;
+  }
+
   /** Adopts the cluster that these answers identify, if they identify one. */
   choose(answers: readonly Answer[], known: bigint | undefined = this.clusterId): Choice {
     const choice = chooseCluster(this.endpoints, answers, known);
@@ -101,6 +108,12 @@ export class Identities {
   /** Unlike an identity's ID, it does not follow a cluster that has taken every endpoint. */
   storedIdAt(endpoints: readonly string[]): bigint | undefined {
     return storedIdOf(endpoints, this.#stored);
+  }
+
+  /** The ID that was stored for an option, even if that now lists other endpoints. */
+  storedIdFor(side: Side): bigint | undefined {
+    const id = this.#stored[side]?.cluster_id;
+    return id === undefined ? undefined : BigInt(`0x${id}`);
   }
 
   /** Takes effect in this process even if it throws DATA_DIR. */

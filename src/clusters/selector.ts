@@ -27,6 +27,8 @@ export interface SelectorOptions {
   readonly clusterId: bigint | undefined;
   /** True if the answering cluster can be shown to be the pair's. Asked only for a mixed list. */
   readonly isOwn: (answer: Answer) => Promise<boolean>;
+  /** True if the answering cluster has replaced the expected one by a failover. */
+  readonly isSuccessor: (answer: Answer, expectedId: bigint) => Promise<boolean>;
 }
 
 /** Finds the endpoints at which a client reaches its cluster, and no other. */
@@ -60,6 +62,7 @@ export class Selector implements EndpointSelector {
     } catch (failures) {
       const [other] = foreign;
       const failure = mostTelling((failures as AggregateError).errors);
+      if (other !== undefined && (await this.#adoptSuccessor(other))) return other.endpoint;
       if (other === undefined || isTelling(failure)) throw failure;
       const refusal = this.#refuseOrAdopt(other, foreign);
       if (refusal !== undefined) throw refusal;
@@ -130,6 +133,16 @@ export class Selector implements EndpointSelector {
     const answer = await askEndpoint(endpoint, { tls, side, ...search });
     identity().record(answer);
     return answer;
+  }
+
+  /** One of several gateways may have been lost with the old primary, so this needs no other endpoint. */
+  async #adoptSuccessor(other: Answer): Promise<boolean> {
+    const { identity, clusterId, isSuccessor } = this.#options;
+    const expectedId = identity().clusterId;
+    if (clusterId !== undefined || expectedId === undefined) return false;
+    if (!(await isSuccessor(other, expectedId))) return false;
+    identity().succeed(other);
+    return true;
   }
 
   /** Returns undefined if the other cluster has replaced the expected one, and may be used instead. */

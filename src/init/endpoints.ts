@@ -78,6 +78,14 @@ export function urlsBehind(named: readonly string[], { members }: Reach): string
   return members.flatMap(({ clientUrls }) => clientUrls).filter(url => isUsableBeside(named, url));
 }
 
+/** True if every named URL is a member's own, and not one that they share, such as a gateway's. */
+export function isNamedMember({ members }: Reach, named: readonly string[]): boolean {
+  const shared = sharedUrls(members);
+  return named
+    .map(urlOf)
+    .every(url => !hasUrl(shared, url) && members.some(each => isNamed(each, [url])));
+}
+
 function isNamed({ clientUrls }: Pick<Member, 'clientUrls'>, named: readonly string[]): boolean {
   return clientUrls.some(url => hasUrl(named, url));
 }

@@ -3,6 +3,7 @@ import type { TokenKind } from '../clusters/clients/tokens.ts';
 import type { Side } from '../config/load.ts';
 import type { Config } from '../config/options.ts';
 import type { WriteRate } from '../preflight/write-rate.ts';
+import type { CopierStatus } from '../server/status/fields/copier-status.ts';
 import type { Identity, IdentityName } from './certificates.ts';
 import type { Reach } from './endpoints.ts';
 import type { Settings } from './request.ts';
@@ -23,6 +24,8 @@ export interface Cluster extends Reach {
   readonly clusterId: bigint;
   /** True if it has virtual members. Nothing else is then read from it. */
   readonly isStandby: boolean;
+  /** True if it has a learner, which is how a standby follows it. */
+  readonly hasStandby?: boolean;
   readonly hasAuth: boolean;
   /** True if the user for gateways exists, as it does when a second instance is set up. */
   readonly hasGatewayUser?: boolean;
@@ -34,11 +37,15 @@ export interface Source extends Cluster {
   /** What its clients do; undefined if that could not be read. */
   readonly usage?: (ClientSurvey & { readonly tokens: TokenKind }) | undefined;
   readonly writeRate?: WriteRate | undefined;
+  readonly copiers?: readonly CopierStatus[] | undefined;
+  readonly hasDubbo?: boolean | undefined;
 }
 
 export interface Destination extends Cluster {
   /** Describes blocking keys that did not come from this source. */
   readonly foreignKeys?: string | undefined;
+  /** Set if this pair cannot use the default. */
+  readonly checkpointPrefix?: string | undefined;
   readonly maxTxnOps?: number;
   readonly maxRequestBytes?: number | undefined;
 }

@@ -13,6 +13,7 @@ import { advertiseUrls } from '../config/own-urls.ts';
 import { isServiceConfig } from '../config/systemd.ts';
 import { isWildcard } from '../config/values.ts';
 import { portOf } from '../config/virtual-urls.ts';
+import { DataDir } from '../storage/data-dir/data-dir.ts';
 import {
   COMMON_NAME,
   credentialsFolder,
@@ -32,7 +33,13 @@ import { type Plan, peerUrlsOf, plan } from './plan.ts';
 import { type InitFlags, readGiven, type Settings, SIDES } from './request.ts';
 import { isUntouchedSample } from './sample.ts';
 import { DROP_IN, shareWithService } from './service.ts';
-import { listPeerUrls, surveyDestination, surveyEnsemble, surveySource } from './survey.ts';
+import {
+  listPeerUrls,
+  surveyDestination,
+  surveyEnsemble,
+  surveyPrefixes,
+  surveySource,
+} from './survey.ts';
 import { NO_MEMBERS, planZooKeeper } from './zookeeper-plan.ts';
 
 /** The learner and the default number of virtual members, rounded up. */
@@ -87,16 +94,19 @@ export async function initialize(options: InitOptions): Promise<Outcome> {
   if (clientRequests !== undefined) return clientRequests;
 
   const tls = SIDES.map(side => clientSettings(side, clients[side]));
-  const context = contextWith(options, Object.assign({}, ...tls, given));
+  const asGiven = contextWith(options, Object.assign({}, ...tls, given));
+  const context = { ...asGiven, config: await surveyPrefixes(asGiven) };
   const { config } = context;
+  const dataDir = given.dataDir === undefined ? new DataDir(dataDirFor(out)) : config.dataDir;
+  const isNewPair = given.checkpointPrefix === undefined && !exists(dataDir.identity.path);
   if (config.source === 'zookeeper') {
-    const dest = await surveyDestination(context, await surveyEnsemble(context));
+    const dest = await surveyDestination(context, await surveyEnsemble(context), isNewPair);
     const host = await surveyHost(out, config, given, NO_MEMBERS, dest);
     const facts = { given, config, dest, host, identities: clients };
     return await writePlan(options, facts, planZooKeeper(facts), files);
   }
   const source = await surveySource(context);
-  const dest = await surveyDestination(context, source.clusterId);
+  const dest = await surveyDestination(context, source.clusterId, isNewPair);
   const host = await surveyHost(out, config, given, source, dest);
   const surveyed = { given, config, source, dest, host, identities: clients };
   const identities = await withPeerIdentities(options, surveyed, hosts, files);
@@ -293,11 +303,15 @@ async function surveyHost(
       given.httpListen === undefined
         ? `${httpHost}:${await findFreePorts(httpAddress, portOf(config.httpListen), 1)}`
         : config.httpListen,
-    // The systemd unit's directory, or else one beside the file.
-    dataDir: out.startsWith('/etc/')
-      ? '/var/lib/etcd-syncer'
-      : join(dirname(out), `${parse(out).name}.data`),
+    dataDir: dataDirFor(out),
   };
+}
+
+/** The systemd unit's directory, or else one beside the file. */
+function dataDirFor(out: string): string {
+  return out.startsWith('/etc/')
+    ? '/var/lib/etcd-syncer'
+    : join(dirname(out), `${parse(out).name}.data`);
 }
 
 function clientSettings(side: Side, { ca, cert, key }: TlsFiles = {}): Settings {

@@ -15,6 +15,12 @@ import { choosePromotion, mirrorCosts } from './applications.ts';
 import { chooseEndpoints, isLoopback, isSecure, type Reach } from './endpoints.ts';
 import type { Choice, Cluster, CommonFacts, Facts } from './facts.ts';
 import { chooseGatewayLogin } from './gateway-plan.ts';
+import {
+  chooseCheckpointPrefix,
+  chooseForwarding,
+  describeCopiers,
+  describeDestinationPair,
+} from './other-pairs.ts';
 import { missingPki, missingUser, type Settings, SIDE_NAMES } from './request.ts';
 
 /* Decides the configuration from facts about both clusters and this host. It does no I/O. */
@@ -61,8 +67,15 @@ export function plan(facts: Facts): Plan {
   ];
   const promotion = choosePromotion(facts);
   const logSize = hasLearner ? chooseLogSize(facts) : [];
+  const otherPairs = [
+    ...describeCopiers(facts),
+    ...(isReplica
+      ? chooseForwarding(facts)
+      : [...chooseCheckpointPrefix(facts), ...describeDestinationPair(facts)]),
+  ];
   const choices = [
     ...main,
+    ...otherPairs,
     ...promotion,
     ...(isReplica ? [] : chooseCompaction(facts)),
     ...(isReplica
@@ -77,7 +90,7 @@ export function plan(facts: Facts): Plan {
   ];
   const isRequired = given.mode !== undefined || dest.isStandby || source.contents?.isKubernetes;
   return {
-    summary: [...main, ...promotion, ...logSize].map(each => each.reason),
+    summary: [...main, ...otherPairs, ...promotion, ...logSize].map(each => each.reason),
     choices: withGiven(choices, given),
     hasLearner,
     isTentative: isReplica && !isRequired,
@@ -289,8 +302,11 @@ function chooseDestinationLogin({ source, dest, config }: Facts): Choice[] {
 }
 
 /** A standby is dedicated if it is empty, or if all of its keys are this pair's. */
-export function chooseCompaction({ dest: { contents }, config }: CommonFacts): Choice[] {
-  if (contents === undefined || config.onNonempty === 'merge') return [];
+export function chooseCompaction({
+  dest: { contents, hasStandby },
+  config,
+}: CommonFacts): Choice[] {
+  if (contents === undefined || hasStandby || config.onNonempty === 'merge') return [];
   if (contents.hasKeys && !keyFilterOf(config).isIdentity) return [];
   const reason =
     'The standby is dedicated, so etcd-syncer compacts it before its history fills its quota.';

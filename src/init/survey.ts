@@ -8,6 +8,7 @@ import { readTokenKind } from '../clusters/clients/tokens.ts';
 import { destinationCluster, sourceCluster } from '../clusters/cluster.ts';
 import { hasKubernetesKeys, KUBERNETES_PREFIX } from '../clusters/kubernetes.ts';
 import { detectManager } from '../clusters/manager.ts';
+import { OtherPairsReader } from '../clusters/primary/other-pairs.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf, sourceFilterOf } from '../config/key-filter.ts';
 import type { Side } from '../config/load.ts';
@@ -25,14 +26,25 @@ import { checkDestinationContents } from '../mirror/preflight/destination.ts';
 import { measureWriteRate, type WriteRate } from '../preflight/write-rate.ts';
 import { isVirtual } from '../replica/cluster/standby-cluster.ts';
 import { EMPTY_REVISION } from '../replica/core/adoption-guards.ts';
+import { describeCopiers } from '../server/status/probes/copier-watch.ts';
+import { resolveAutoPrefixes } from '../sources/watch/auto-prefixes.ts';
 import { identifyEnsemble } from '../sources/zookeeper/open-zookeeper.ts';
 import { zookeeperPreflight } from '../sources/zookeeper/preflight.ts';
 import { refusePeerUrls, urlsBehind } from './endpoints.ts';
 import type { Cluster, Contents, Destination, Source } from './facts.ts';
 import { GATEWAY_USER } from './gateway-plan.ts';
+import { findCheckpointPrefix } from './other-pairs.ts';
 import { MissingInput, missingPki, missingUser, SIDE_NAMES } from './request.ts';
 
 /* Reads the facts that a plan is decided from. At etcd, it uses only the client ports. */
+
+const DUBBO_PREFIX = '/dubbo/' as ByteString;
+
+/** Returns the configuration with the prefixes that --prefix=auto stands for now. */
+export async function surveyPrefixes(context: Context): Promise<Config> {
+  if (context.config.source !== 'watch') return context.config;
+  return await withClient('source', context, () => resolveAutoPrefixes(context));
+}
 
 export async function surveySource(context: Context): Promise<Source> {
   const cluster = await withClient('source', context, async client => {
@@ -43,9 +55,23 @@ export async function surveySource(context: Context): Promise<Source> {
       readUsage(client, context),
       readWriteRate(client, context),
     ]);
-    return { ...found, usage, writeRate };
+    return { ...found, usage, writeRate, ...(await readRegistry(client, context.config)) };
   });
   return { ...cluster, answering: await findAnswering(context, cluster) };
+}
+
+/** A watch's user may be allowed to read neither the copiers' keys nor Dubbo's. */
+async function readRegistry(
+  client: EtcdClient,
+  { checkpointPrefix }: Config,
+): Promise<Pick<Source, 'copiers' | 'hasDubbo'>> {
+  const pairs = await unlessDenied(new OtherPairsReader(checkpointPrefix).read(client, []));
+  const copiers = pairs && describeCopiers({ ...pairs, copies: [] }, [], { isStandby: false });
+  const hasKeys = await unlessDenied(hasKeysUnder(client, DUBBO_PREFIX));
+  return {
+    copiers,
+    hasDubbo: hasKeys || copiers?.some(({ prefix }) => prefix?.includes('/dubbo')),
+  };
 }
 
 /** A pair works without this, so a failure only leaves the choices to the operator. */
@@ -103,16 +129,31 @@ export async function surveyEnsemble(context: Context): Promise<bigint> {
   return (await identifyEnsemble(options)).clusterId;
 }
 
-export function surveyDestination(context: Context, sourceId: bigint): Promise<Destination> {
+/** @param isNewPair true unless the checkpoint prefix was given, or the data directory is in use */
+export function surveyDestination(
+  context: Context,
+  sourceId: bigint,
+  isNewPair: boolean,
+): Promise<Destination> {
   return withClient('dest', context, async client => {
     const cluster = await surveyCluster(client, context.config);
     refusePeerUrls('dest', context.config.destEndpoints, cluster);
     if (cluster.isStandby) return cluster;
-    const config = { ...context.config, onNonempty: 'refuse', afterPromote: true } as const;
+    const pairs = await new OtherPairsReader(context.config.checkpointPrefix).read(client, []);
+    const checkpointPrefix = isNewPair
+      ? findCheckpointPrefix(context.config, sourceId, pairs)
+      : undefined;
+    const config = {
+      ...context.config,
+      ...(checkpointPrefix && { checkpointPrefix }),
+      onNonempty: 'refuse',
+      afterPromote: true,
+    } as const;
     const { code, text } = await checkDestinationContents(config, client, sourceId);
     const [ops, bytes] = [await maxTxnOps(client), await maxRequestBytes(client)];
     return {
       ...cluster,
+      checkpointPrefix,
       foreignKeys: code === 'DEST_NOT_EMPTY' ? text : undefined,
       maxTxnOps: ops.value,
       maxRequestBytes: bytes?.value,
@@ -134,7 +175,8 @@ async function surveyCluster(client: EtcdClient, config: Config): Promise<Cluste
   // A proxy answers that request itself, and leaves the ID out.
   const clusterId =
     view.clusterId || toId((await unlessDenied(client.status()))?.header?.cluster_id);
-  const cluster = { clusterId, members, isStandby: view.members.some(isVirtual) };
+  const hasStandby = view.members.some(member => member.isLearner && !isVirtual(member));
+  const cluster = { clusterId, members, isStandby: view.members.some(isVirtual), hasStandby };
   // A standby may have no leader, so the other requests could time out.
   if (cluster.isStandby) return { ...cluster, hasAuth: false };
   if (!(await hasAuth(client)))

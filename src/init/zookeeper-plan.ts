@@ -3,6 +3,7 @@ import { shellQuote } from '../base/util/shell-quote.ts';
 import type { Config } from '../config/options.ts';
 import type { Reach } from './endpoints.ts';
 import type { Choice, CommonFacts } from './facts.ts';
+import { chooseCheckpointPrefix, describeDestinationPair } from './other-pairs.ts';
 import {
   chooseCompaction,
   chooseLimits,
@@ -24,7 +25,12 @@ export const NO_MEMBERS: Reach = { members: [] };
 /** Throws if the standby cannot take the ensemble's nodes. */
 export function planZooKeeper(facts: CommonFacts): Plan {
   refuseWrongStandby(facts);
-  const main = [describeEnsemble(facts), describeCluster('dest', facts, facts.dest, NO_MEMBERS)];
+  const main = [
+    describeEnsemble(facts),
+    describeCluster('dest', facts, facts.dest, NO_MEMBERS),
+    ...chooseCheckpointPrefix(facts),
+    ...describeDestinationPair(facts),
+  ];
   const choices = [
     ...main,
     ...chooseCompaction(facts),

@@ -17,12 +17,14 @@ import { readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
 import { Contender, type ElectionEvent, instanceNameOf } from './ha/contender.ts';
 import { type Leader, leaderKey, readLeader } from './ha/leader-key.ts';
+import { refuseOtherService } from './other-service.ts';
 import type { Promoter } from './promote/promoter.ts';
 import { LearnerRescue } from './rehearsal/learner-rescue.ts';
 import { RehearsalPeers } from './rehearsal/peers.ts';
 import type { RehearsalTracker } from './rehearsal/tracker.ts';
 import type { ActivePeriod, HaElection, SourceDriver } from './source/driver.ts';
 import type { Source } from './source/source.ts';
+import type { SuccessionWatch } from './succession.ts';
 
 /** Minimum deadline for the requests that maintain the leadership. */
 const MIN_DEADLINE_MS = 500;
@@ -32,6 +34,7 @@ interface ElectionOptions {
   readonly source: Pick<Source, 'identify'>;
   readonly driver: SourceDriver;
   readonly rehearsal: RehearsalTracker;
+  readonly succession: SuccessionWatch;
   readonly promoter: Pick<Promoter, 'isPromoteCommand' | 'waiting' | 'withConnectTimeout'>;
 }
 
@@ -80,8 +83,12 @@ export class Election {
     });
     this.#client = client;
     const clusterId = (await config.dataDir.clusterId()) ?? (await this.#identify(client));
-    const { rehearsal } = this.#options;
-    if (rehearsal.current === undefined) await readCheckpointEarly(this.#context, clusterId);
+    const { rehearsal, succession } = this.#options;
+    if (rehearsal.current === undefined)
+      await readCheckpointEarly(this.#context, clusterId, async early => {
+        await succession.follow(early, clusterId);
+        await refuseOtherService(this.#context, early, clusterId);
+      });
     // Check for a replication loop first, because the election writes keys to the destination.
     if (this.#options.promoter.waiting === 'none')
       await refuseReversed(this.#context, rehearsal.current?.standbyId);

@@ -9,13 +9,21 @@ import type { Context } from '../config/context.ts';
 import type { EtcdClient } from '../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../etcd/client/grpc-errors.ts';
 import { EtcdObserver } from '../old-source/etcd-observer.ts';
-import type { FindOldSource, Observation } from '../old-source/monitor.ts';
+import type { FindOldSource, OldSourceObserver } from '../old-source/monitor.ts';
+import {
+  type PromotedCluster,
+  promotedWriteTimes,
+  resumeWrites,
+  watchPromoted,
+} from '../old-source/promoted-writes.ts';
 import type { ModeContext } from '../server/mode.ts';
+import type { OldSourceStatus } from '../server/status/fields/old-source-status.ts';
 import { timeOf } from './failback/plan.ts';
 import type { IsAnswering } from './source/source.ts';
 
 /** Each probe leaves a line in the server's log. */
 const ENSEMBLE_POLL_MS = 15_000;
+const WRITES_POLL_MS = 1_000;
 const ENSEMBLE_LIMITS =
   'the ensemble has a leader; with ZooKeeper, writes are neither detected nor saved';
 
@@ -29,10 +37,6 @@ export function oldSourceOfMirror(
     if (!isCurrent()) return undefined;
     const { config, promotions } = context;
     const prefix = utf8ToByteString(config.checkpointPrefix);
-    if (config.source === 'zookeeper') {
-      const observe = () => orAborted(observeEnsemble(context, isAnswering, signal), signal);
-      return { isCurrent, observe, [Symbol.dispose]: () => undefined };
-    }
     const clusterId = await config.dataDir.clusterId();
     if (clusterId === undefined) return undefined;
     using destination = await destinationCluster(context).connect();
@@ -41,22 +45,26 @@ export function oldSourceOfMirror(
       signal,
     );
     if (checkpoint?.opening === undefined) return undefined;
+    const promoted: PromotedCluster = {
+      promotionId: checkpoint.opening.atMs,
+      openRevision: checkpoint.opening.openRevision,
+      openMs: checkpoint.opening.openMs,
+      isCurrent,
+      openPromoted: async () => {
+        const client = await destinationCluster({ ...context, config }).connect();
+        return { client, [Symbol.dispose]: () => client.close() };
+      },
+    };
+    if (config.source === 'zookeeper') return await watchEnsemble(context, isAnswering, promoted);
     const learnerId = checkpoint.learnerId ?? (await config.dataDir.identity.read())?.memberId;
     const reverseKey = fromByteString(checkpointKey(prefix, answeredBy));
     return await EtcdObserver.open(
       { ...context },
       {
+        ...promoted,
         clusterId,
-        promotionId: checkpoint.opening.atMs,
         commonRevision: checkpoint.revision,
-        openRevision: checkpoint.opening.openRevision,
-        openMs: checkpoint.opening.openMs,
-        isCurrent,
         isStandby: client => hasReverseCheckpoint(client, reverseKey, checkpoint),
-        openPromoted: async () => {
-          const client = await destinationCluster({ ...context, config }).connect();
-          return { client, [Symbol.dispose]: () => client.close() };
-        },
         // Until it is done, the promotion may be using the learner.
         staleLearner: () =>
           config.source === 'raft' && promotions.current?.status?.step === 'done'
@@ -80,16 +88,27 @@ async function hasReverseCheckpoint(
 }
 
 /** ZooKeeper has no cluster ID to check, and no history that a client could read. */
-async function observeEnsemble(
-  { config, environment, logger }: Context,
+async function watchEnsemble(
+  context: Context,
   isAnswering: IsAnswering,
-  signal: AbortSignal,
-): Promise<Observation> {
-  const quiet = logger.child({}, { level: 'warn' });
+  promoted: PromotedCluster,
+): Promise<OldSourceObserver> {
+  const { config, environment, logger } = context;
+  const writes = watchPromoted(context, promoted, await resumeWrites(context, promoted));
+  const quiet = { config, environment, logger: logger.child({}, { level: 'warn' }) };
+  let probe = { isUp: false, dueMs: 0 };
   return {
-    status: (await isAnswering({ config, environment, logger: quiet, signal }))
-      ? { state: 'writable', reason: ENSEMBLE_LIMITS }
-      : { state: 'unreachable' },
-    delayMs: ENSEMBLE_POLL_MS,
+    isCurrent: promoted.isCurrent,
+    observe: async signal => {
+      if (performance.now() >= probe.dueMs) {
+        const isUp = await orAborted(isAnswering({ ...quiet, signal }), signal);
+        probe = { isUp, dueMs: performance.now() + ENSEMBLE_POLL_MS };
+      }
+      const status: OldSourceStatus = probe.isUp
+        ? { state: 'writable', reason: ENSEMBLE_LIMITS }
+        : { state: 'unreachable' };
+      return { status: { ...status, ...promotedWriteTimes(writes) }, delayMs: WRITES_POLL_MS };
+    },
+    [Symbol.dispose]: () => writes[Symbol.dispose](),
   };
 }

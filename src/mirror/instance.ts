@@ -1,3 +1,4 @@
+import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { untilAborted } from '../base/util/pause.ts';
 import { required } from '../base/util/required.ts';
@@ -21,6 +22,14 @@ import type { Event, Facts, Role, Transition } from './role.ts';
 import type { Outcome, RoleWork } from './role-loop.ts';
 import type { SourceDriver, SourceSession } from './source/driver.ts';
 import type { Source } from './source/source.ts';
+import { SuccessionWatch } from './succession.ts';
+
+/** The ways in which a writer fails at a destination that has failed over. */
+const AFTER_SUCCESSION: readonly ErrorCode[] = [
+  'DEST_CHECKPOINT_LOST',
+  'DEST_CHECKPOINT_OLDER',
+  'DEST_FENCED',
+];
 
 /** What an instance holds while it is active. */
 interface Activity {
@@ -34,6 +43,7 @@ export class MirrorInstance implements RoleWork {
   readonly promoter: Promoter;
   readonly rehearsal: RehearsalTracker;
   readonly rehearsalWork: RehearsalWork;
+  readonly succession: SuccessionWatch;
   /** Undefined without --ha. */
   readonly election: Election | undefined;
   /** The latest one since this instance became active. */
@@ -55,6 +65,7 @@ export class MirrorInstance implements RoleWork {
   /** The source that an offline promotion would use. */
   #clusterId: bigint | undefined;
   #isDeposed = false;
+  #hasSuccessor = false;
 
   constructor(direction: Direction, source: Source, driver: SourceDriver) {
     const signal = () => AbortSignal.any([direction.context.signal, this.#interruption.signal]);
@@ -75,8 +86,15 @@ export class MirrorInstance implements RoleWork {
       onRehearsing: () => this.#notify({ kind: 'rehearsal-began' }),
     });
     this.rehearsalWork = new RehearsalWork(context, rehearsal, this.promoter);
+    this.succession = new SuccessionWatch(direction.context);
     this.election = context.config.ha
-      ? new Election(context, { source, driver, rehearsal, promoter: this.promoter })
+      ? new Election(context, {
+          source,
+          driver,
+          rehearsal,
+          promoter: this.promoter,
+          succession: this.succession,
+        })
       : undefined;
     this.#pause = new Pause(context, () => this.promoter.waiting !== 'none');
   }
@@ -96,6 +114,7 @@ export class MirrorInstance implements RoleWork {
       promotion: this.promoter.waiting,
       hasData: this.#clusterId !== undefined,
       isDeposed: this.#isDeposed || this.election?.period?.signal.aborted === true,
+      hasSuccessor: this.#hasSuccessor,
       canRejoin: config.join && this.#activity?.session.rejoin !== undefined,
       isRehearsing: this.rehearsal.current !== undefined,
       request: this.rehearsalWork.request(this.#attempt),
@@ -106,6 +125,7 @@ export class MirrorInstance implements RoleWork {
   async perform(role: Role, notify: (event: Event) => void): Promise<Outcome> {
     const { config, logger } = this.#context;
     this.#notify = notify;
+    this.#hasSuccessor = false;
     // A promotion can be taken back while its leases are settled, or after a takeover.
     await using _undo = watchForUndo(
       this.#context,
@@ -174,6 +194,8 @@ export class MirrorInstance implements RoleWork {
       logger.warn({ reason: errorText(cause) }, "could not read the primary's cluster ID");
       return undefined;
     });
+    if (this.#clusterId !== undefined && AFTER_SUCCESSION.includes(error.code))
+      this.#hasSuccessor = await this.succession.hasSuccessor(this.#clusterId, signal);
     // The clients of a rehearsal may have changed what the standby says about the direction.
     if (this.rehearsal.current !== undefined) return;
     if (this.promoter.waiting === 'none' && !this.promoter.isPromoteCommand)
@@ -309,6 +331,7 @@ export class MirrorInstance implements RoleWork {
       period,
       heldAt,
       rehearsal: this.rehearsal,
+      succession: this.succession,
       onPromotedBefore: clusterId => {
         this.#clusterId = clusterId;
       },

@@ -140,6 +140,7 @@ export class MirrorMode implements Mode {
       ...(pipeline && pipelineStatus(pipeline)),
       ...(ha && { ha: standbys === undefined ? ha : { ...ha, standbys } }),
       ...(check && { check }),
+      destination_replaced_by: this.#instance.succession.replacedBy,
       member_lists: this.#members.lists,
       tokens: this.#indexes.status,
       direction: this.#direction.status,
@@ -188,7 +189,17 @@ export class MirrorMode implements Mode {
     await using _failover = isService ? this.#failover.start() : undefined;
     await using _indexes = isService ? this.#indexes.start() : undefined;
     await using _grace = isService ? this.#grace.start(() => this.#promotedFrom) : undefined;
+    await using _succession = isService ? this.#watchSuccession() : undefined;
     await this.#loop.run();
+  }
+
+  #watchSuccession(): AsyncDisposable {
+    return this.#instance.succession.start((primaryEpoch, error) => {
+      const { pipeline } = this.#instance;
+      const claimed = pipeline?.destination.writer.checkpoint;
+      if (pipeline?.isWriting && !claimed?.opening && (claimed?.primaryEpoch ?? 0) < primaryEpoch)
+        pipeline.abandon(error);
+    });
   }
 
   #admit(request: Parameters<typeof admit>[1]): ReturnType<typeof admit> {

@@ -1,7 +1,9 @@
 import { existsSync } from 'node:fs';
+import type { ErrorCode } from '../base/errors/error-codes.ts';
 import { errorText, type SyncerError } from '../base/errors/errors.ts';
 import { backoffMs } from '../base/util/backoff.ts';
 import { withTimeout } from '../base/util/pause.ts';
+import { SUCCESSOR_WRITER } from '../checkpoint/stage.ts';
 import type { Checkpoint } from '../checkpoint/types.ts';
 import type { ModeContext } from '../server/mode.ts';
 import { SpaceWait } from '../storage/data-dir/space-wait.ts';
@@ -11,6 +13,13 @@ import type { PauseStep } from './role.ts';
 
 /** Exponential back-off between attempts, similar to a supervisor's. */
 const BACKOFF = { firstMs: 10_000, maxMs: 300_000 };
+
+/** A destination's successor ends these. */
+const CURED_BY_SUCCESSION: readonly ErrorCode[] = [
+  'DEST_CHECKPOINT_LOST',
+  'DEST_CHECKPOINT_OLDER',
+  'DEST_NOT_PRIMARY',
+];
 
 /**
  * Keeps leased keys at the destination from expiring after an error has stopped replication. Their
@@ -83,9 +92,11 @@ export class Pause {
     // `resync`, which an operator runs after a restore of the source, gives the checkpoint a new
     // `history`, or a `successor` if the cluster ID has changed.
     const history = (await config.dataDir.history.read()) ?? 0;
-    const shouldStopWaiting = (checkpoint: Checkpoint): boolean => {
-      const isResynced =
-        (checkpoint.history ?? 0) !== history || checkpoint.successor !== undefined;
+    const shouldStopWaiting = (checkpoint: Checkpoint | undefined): boolean => {
+      if (checkpoint === undefined) return this.#isPromotionWaiting();
+      if (checkpoint.writer === SUCCESSOR_WRITER && CURED_BY_SUCCESSION.includes(cause.code))
+        return true;
+      const isResynced = (checkpoint.history ?? 0) > history || checkpoint.successor !== undefined;
       // Under --ha, a divergence recorded in the checkpoint halts the election. Stop waiting here,
       // and wait with the other instances instead.
       const isHalted = config.ha && isDiverged && checkpoint.diverged !== undefined;

@@ -11,10 +11,12 @@ import { ScheduledCheck } from './check/scheduled-check.ts';
 import { markDiverged } from './guards/mark-diverged.ts';
 import { confirmPair, readCheckpointEarly } from './guards/read-checkpoint.ts';
 import { refuseReversed } from './guards/refuse-reversed.ts';
+import { refuseOtherService } from './other-service.ts';
 import { type Hold, Pipeline } from './pipeline/pipeline.ts';
 import type { Promoter } from './promote/promoter.ts';
 import type { RehearsalTracker } from './rehearsal/tracker.ts';
 import type { ActivePeriod, AttemptOutcome, OpenedSource, SourceSession } from './source/driver.ts';
+import type { SuccessionWatch } from './succession.ts';
 import { refusePromoted, validateHistory } from './writer/validate-checkpoint.ts';
 
 export interface AttemptOptions {
@@ -22,6 +24,7 @@ export interface AttemptOptions {
   readonly session: SourceSession;
   readonly promoter: Promoter;
   readonly rehearsal: RehearsalTracker;
+  readonly succession: SuccessionWatch;
   /** If given, the attempt only receives from this position on, until `release` is called. */
   readonly heldAt: Checkpoint | undefined;
   /** This instance's period as the active one. Undefined without --ha. */
@@ -106,7 +109,10 @@ export class Attempt {
   }
 
   async #readCheckpoint(clusterId: bigint): Promise<Checkpoint | undefined> {
-    const checkpoint = await readCheckpointEarly(this.#context, clusterId);
+    const checkpoint = await readCheckpointEarly(this.#context, clusterId, async client => {
+      await this.#options.succession.follow(client, clusterId);
+      await refuseOtherService(this.#context, client, clusterId);
+    });
     if (checkpoint === undefined) return undefined;
     if (promotionOf(checkpoint)?.areLeasesSettled) this.#options.onPromotedBefore(clusterId);
     refusePromoted(checkpoint);
@@ -151,6 +157,11 @@ export class Attempt {
       client,
       fence: period && (() => period.leadership.fence),
       refuseReversed: this.#refuseReversed,
+      followDestination: async () => {
+        const facts = await this.#options.succession.beforeClaim(client, sourceId);
+        await refuseOtherService(this.#context, client, sourceId);
+        return facts;
+      },
       hold,
       onCaughtUp: () => session.caughtUp?.(),
       onWriting: () => {

@@ -20,8 +20,8 @@ import type { Phase } from '../server/status/fields/phase.ts';
  *                                │    │     │          │
  *                                └─ rehearsing ────────┘
  *
- * `paused` and `resetting` follow a failure, and lead back to `starting`. So do `undone` and a
- * failback.
+ * `paused` and `resetting` follow a failure, and lead back to `starting`. So do `undone`, a
+ * failback, and a failover of the destination.
  */
 
 export type Role =
@@ -95,6 +95,8 @@ export interface Facts {
   readonly hasData: boolean;
   /** True if another instance has taken over, or this one has stepped down. */
   readonly isDeposed: boolean;
+  /** True if the failure is explained by a failover of the destination, whose successor has been reached. */
+  readonly hasSuccessor: boolean;
   readonly canRejoin: boolean;
   /** True from the start of a rehearsal until the standby shows its end, even if that cannot be read. */
   readonly isRehearsing: boolean;
@@ -113,6 +115,9 @@ export interface Transition {
   /** True if the work in progress must be cancelled. */
   readonly interrupts?: true;
 }
+
+/** An operator has ended replication, or another process renews the leases now. */
+const FINAL: readonly ErrorCode[] = ['SEAT_LEFT', 'DEST_PROMOTED', 'DEST_FENCED'];
 
 const STARTING: Role = { name: 'starting' };
 const PASSIVE: Role = { name: 'passive' };
@@ -172,7 +177,7 @@ function refuseAndRehearse(cause: SyncerError, facts: Facts): Transition {
 }
 
 /**
- * After an error at the source, the process normally renews the leases and exits, so each restart by
+ * After an error at either cluster, the process normally renews the leases and exits, so each restart by
  * a supervisor renews them again. A service registry that clients already read at the destination
  * must not depend on a supervisor.
  */
@@ -213,7 +218,7 @@ function stopAfter(error: SyncerError, { canRejoin }: Facts): Transition {
 }
 
 function afterFailure(role: Role, cause: SyncerError, facts: Facts): Transition {
-  if (facts.hasTurned || role.name === 'undone') return { role: STARTING };
+  if (facts.hasTurned || facts.hasSuccessor || role.name === 'undone') return { role: STARTING };
   if (facts.isDeposed) return { role: PASSIVE, report: cause, ...refusalWhilePassive(facts) };
   return afterRehearsalFailure(role, cause, facts) ?? recover(role, cause, facts);
 }
@@ -252,8 +257,7 @@ function outOfService(cause: SyncerError, { promotion }: Facts): Transition {
   if (code === 'HISTORY_SUPERSEDED') return { role: { name: 'resetting', cause }, report: cause };
   // A waiting promotion ends a pause at once, so it would meet the same error again and again.
   if (isDiskFull(cause)) return { role: paused, ...(promotion !== 'none' && { refusal: cause }) };
-  // SEAT_LEFT means that an operator has ended replication with `leave`.
-  const mayResume = isAboutSource(code) && code !== 'SEAT_LEFT';
+  const mayResume = (isAboutSource(code) || isAboutDestination(code)) && !FINAL.includes(code);
   return { role: mayResume ? paused : { name: 'stopped', cause } };
 }
 

@@ -1,7 +1,6 @@
 import { errorText, SyncerError } from '../base/errors/errors.ts';
 import { orAborted } from '../base/util/or-aborted.ts';
 import { required } from '../base/util/required.ts';
-import { NATURAL } from '../base/util/stored-json.ts';
 import { sourceCluster } from '../clusters/cluster.ts';
 import type { Context } from '../config/context.ts';
 import { keyFilterOf } from '../config/key-filter.ts';
@@ -12,33 +11,30 @@ import { toId } from '../etcd/client/int64.ts';
 import { keysUnder } from '../etcd/client/prefix.ts';
 import type { OldSourceStatus } from '../server/status/fields/old-source-status.ts';
 import { timeOf } from '../server/status/figures.ts';
-import { evidenceFile } from '../storage/data-dir/evidence-file.ts';
 import { replicatedKeys } from './change.ts';
 import { ChangeSaver } from './change-saver.ts';
-import { ClientWrites, type OpenCluster, type WritesStart } from './client-writes.ts';
+import { ClientWrites, type WritesStart } from './client-writes.ts';
 import { Journal, type JournalScope } from './journal.ts';
 import type { Observation, OldSourceObserver } from './monitor.ts';
 import { type Probe, probe } from './probe.ts';
-import { WRITE_TIMES } from './write-times.ts';
+import {
+  type PromotedCluster,
+  promotedWriteTimes,
+  resumeWrites,
+  watchPromoted,
+} from './promoted-writes.ts';
 
 const POLL_MS = 1_000;
 /** etcd serves a watch that is behind at this interval. */
 const CATCH_UP_MS = 100;
 const REMOVAL_RETRY_MS = 30_000;
-const PROMOTED_WRITES = WRITE_TIMES.extend({ promotionId: NATURAL });
 
 /** What a mode knows about the source that its promotion has left behind. */
-export interface OldSource extends JournalScope {
-  readonly isCurrent: () => boolean;
+export interface OldSource extends JournalScope, PromotedCluster {
   /** True if the promoted cluster is replicated to it, by whichever process. */
   readonly isStandby: (client: EtcdClient) => Promise<boolean>;
   /** The learner to remove; undefined if there is none, or it must stay for now. */
   readonly staleLearner: () => bigint | undefined;
-  readonly openPromoted: OpenCluster;
-  /** The promoted cluster's revision when it opened to clients, if that is known. */
-  readonly openRevision: number | undefined;
-  /** The Unix time of that, if it is known. */
-  readonly openMs: number | undefined;
 }
 
 /** Probes an etcd cluster, saves its changes, and removes etcd-syncer's learner from it. */
@@ -67,12 +63,7 @@ export class EtcdObserver implements OldSourceObserver {
     this.#source = source;
     this.#client = client;
     this.#saver = new ChangeSaver(context, client);
-    this.#promotedWrites = new ClientWrites(
-      context.logger,
-      { prefixes: filter.destinationPrefixes, includes: key => filter.isTarget(key) },
-      source.openPromoted,
-      writes,
-    );
+    this.#promotedWrites = watchPromoted(context, source, writes);
     this.#probedKey = keysUnder(required(prefix, 'a replicated prefix')).key;
   }
 
@@ -184,7 +175,7 @@ export class EtcdObserver implements OldSourceObserver {
   }
 
   #statusOf({ state, reason, revision }: Probe): OldSourceStatus {
-    const [old, promoted] = [this.#journal?.progress, this.#promotedWrites.times];
+    const old = this.#journal?.progress;
     const { commonRevision, openRevision = 0 } = this.#source;
     const reached = Math.max(revision ?? 0, old?.revision ?? 0);
     const hasPassed =
@@ -196,27 +187,9 @@ export class EtcdObserver implements OldSourceObserver {
       passed_revision: hasPassed ? openRevision : undefined,
       last_client_write_at: timeOf(old?.lastClientWriteMs),
       undated_write_before: timeOf(old?.undatedWriteMs),
-      promoted_last_client_write_at: timeOf(promoted.lastMs),
-      promoted_undated_write_before: timeOf(promoted.undatedMs),
+      ...promotedWriteTimes(this.#promotedWrites),
       saved: this.#journal?.saved,
       stale_learner: state === 'standby' ? undefined : this.#unremovedLearner,
     };
   }
-}
-
-/** Continues with what an earlier process has seen at the promoted cluster. */
-export async function resumeWrites(
-  { config, logger }: Context,
-  { promotionId, openRevision, openMs = 0, isCurrent }: OldSource,
-): Promise<WritesStart> {
-  const file = evidenceFile(config.dataDir.evidence('promotedWrites'), PROMOTED_WRITES, logger);
-  const stored = await file.load();
-  return {
-    times: stored?.promotionId === promotionId ? stored : { revision: openRevision },
-    checkedMs: openMs > performance.timeOrigin ? openMs : undefined,
-    save: async times => {
-      // The observer runs until its next poll, but a failback deletes this direction's files at once.
-      if (isCurrent()) await file.save({ ...times, promotionId });
-    },
-  };
 }

@@ -183,7 +183,7 @@ export class Server<M extends Mode = Mode> {
         await using _workspace = this.#workspace.start();
         await using _caughtUp = this.#caughtUp.start(this.#context.logger);
         await using _endpoints = this.#endpoints.start(this.#context);
-        await using _primary = this.#primary.start();
+        await using _primary = await this.#primary.start();
         await using _clientPorts = this.#clientPorts.start();
         await using _clients = await this.#clients.start();
         await using _activeAnswer = this.#activeAnswer.start();
@@ -251,6 +251,7 @@ export class Server<M extends Mode = Mode> {
       ...(mismatch !== undefined && { config_error: mismatch }),
       ...(Object.keys(promotion_options).length > 0 && { promotion_options }),
       primary_record,
+      copiers: this.#primary.copiers.status,
       workspace: this.#workspace.status,
     };
     const failover = this.#spotCheck.qualify(failoverOf(facts, this.#failover));
@@ -284,7 +285,10 @@ export class Server<M extends Mode = Mode> {
   get #promotion(): Status['promotion'] {
     const { status, current } = this.#context.promotions;
     const isWatch = this.#context.config.source === 'watch';
-    return status && current && withRestarts(status, current, this.#clients.clients, isWatch);
+    if (status === undefined || current === undefined) return undefined;
+    const copiers = this.#primary.copiers.status;
+    const named = withRestarts(status, current, this.#clients.clients, isWatch);
+    return { ...named, ...(copiers && { copiers }) };
   }
 
   get #failover(): FailoverStatus {

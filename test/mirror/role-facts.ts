@@ -11,6 +11,7 @@ export const FACTS: Facts = {
   promotion: 'none',
   hasData: true,
   isDeposed: false,
+  hasSuccessor: false,
   canRejoin: false,
   isRehearsing: false,
   request: undefined,

@@ -4,7 +4,8 @@ import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { createLogger } from '../../src/base/logger.ts';
 import { loadConfig } from '../../src/config/load.ts';
-import { type OldSource, resumeWrites } from '../../src/old-source/etcd-observer.ts';
+import type { OldSource } from '../../src/old-source/etcd-observer.ts';
+import { resumeWrites } from '../../src/old-source/promoted-writes.ts';
 
 test('the observer writes nothing into a direction that has ended, and the survey of clients stays', async () => {
   const dataDir = mkdtempSync(join(tmpdir(), 'etcd-syncer-direction-'));

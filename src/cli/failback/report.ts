@@ -118,19 +118,26 @@ export function mirrorAbortText(oldSource: string): string {
 }
 
 /** @param watched undefined unless a running etcd-syncer has been watching both clusters */
-export function lastWriteLines(watched: OldSourceStatus | undefined): readonly string[] {
+export function lastWriteLines(
+  watched: OldSourceStatus | undefined,
+  { isZooKeeper = false, hasChanged = false } = {},
+): readonly string[] {
   const describe = (at: string | undefined, undatedBefore: string | undefined): string => {
     if (watched === undefined) return 'unknown, because no etcd-syncer is watching';
     if (undatedBefore === undefined) return at ?? 'none seen since the promotion';
     return `at an unknown time before ${undatedBefore}, while etcd-syncer was not watching`;
   };
-  const hidden =
-    watched && mayHideWrites(watched)
-      ? 'unknown, because its changes could not all be read'
-      : undefined;
+  const unread =
+    watched && mayHideWrites(watched) ? 'its changes could not all be read' : undefined;
+  const reason = isZooKeeper ? 'ZooKeeper is not watched for writes' : unread;
+  const hidden = reason && `unknown, because ${reason}`;
+  // A put is noticed only after some seconds, and a delete never.
+  const unseen = hasChanged
+    ? 'unknown: no put has been seen, but its revision has risen'
+    : undefined;
   return [
     `Last client write at the old primary:      ${describe(watched?.last_client_write_at ?? hidden, watched?.undated_write_before)}`,
-    `Last client write at the promoted cluster: ${describe(watched?.promoted_last_client_write_at, watched?.promoted_undated_write_before)}`,
+    `Last client write at the promoted cluster: ${describe(watched?.promoted_last_client_write_at ?? unseen, watched?.promoted_undated_write_before)}`,
   ];
 }
 

@@ -1,17 +1,20 @@
 import { existsSync } from 'node:fs';
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { SyncerError } from '../../base/errors/errors.ts';
 import { createLogger } from '../../base/logger.ts';
 import { printable } from '../../base/util/printable.ts';
+import { formatCountOf } from '../../base/util/units.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
 import { contextOf } from '../../config/context.ts';
 import type { Config } from '../../config/options.ts';
+import type { CopyCounts } from '../../mirror/delete-copy.ts';
 import { leaveSource } from '../../pair/leave.ts';
 import { isMarkedPromoted } from '../../replica/records/end-markers.ts';
 import { releaseStandby } from '../../replica/setup/release-standby.ts';
 import { addOptions, configOf } from '../options/command-options.ts';
 import { currentConfigOf } from '../options/current-config.ts';
 import { interruptSignal, stderrLogger } from '../terminal/command-io.ts';
+import { confirm } from '../terminal/confirm.ts';
 
 const EXAMPLES = `
 Stop the service first, or it may add a new learner. With --ha, this command refuses while another instance runs.
@@ -19,6 +22,7 @@ Stop the service first, or it may add a new learner. With --ha, this command ref
 Examples:
   etcd-syncer leave --source-endpoints=10.0.0.1:2379 --data-dir=/var/lib/etcd-syncer
   etcd-syncer leave --config=/etc/etcd-syncer/config.yaml --release-standby
+  etcd-syncer leave --config=zookeeper.yaml --delete-keys    # abandon a migration from ZooKeeper
 
 In replica mode, the standby has no leader afterwards unless it is released. A released standby keeps its copy of
 the data, and both clusters accept writes. To move clients to it, use \`promote\` or \`switchover\` instead. If the
@@ -31,10 +35,18 @@ export function leaveCommand(parent: Command): void {
       '--release-standby',
       'also make the standby an ordinary, writable cluster (replica mode)',
     )
+    .addOption(
+      new Option(
+        '--delete-keys',
+        "with a ZooKeeper source: delete the copied keys from etcd, and keep those of etcd's own clients",
+      ).conflicts('releaseStandby'),
+    )
+    .option('--yes', 'do not ask before --delete-keys')
     .addHelpText('after', EXAMPLES)
     .action(async options => {
       const current = await currentConfigOf(options);
-      if (options.releaseStandby === true) await leaveBoth(configOf(options), current);
+      if (options.deleteKeys === true) await abandonMigration(current, options);
+      else if (options.releaseStandby === true) await leaveBoth(configOf(options), current);
       else await leaveSourceOnly(current);
     });
 }
@@ -53,6 +65,27 @@ async function leaveSourceOnly(config: Config): Promise<void> {
     process.stderr.write(
       'The standby has no leader. To make it writable, add --release-standby.\n',
     );
+}
+
+async function abandonMigration(config: Config, flags: { readonly yes?: boolean }): Promise<void> {
+  if (config.source !== 'zookeeper')
+    throw new SyncerError('CONFIG_INVALID', '--delete-keys needs --source=zookeeper');
+  const { deleteCopy } = await import('../../mirror/delete-copy.ts');
+  const signal = interruptSignal('some keys remain: run the same command again');
+  const approve = ({ own, others }: CopyCounts): Promise<void> => {
+    const text = `etcd has ${formatCountOf(own, 'key')} from ZooKeeper, and ${formatCountOf(others, 'key')} of its own clients under the same prefixes. Consumers that use etcd will lose ZooKeeper's providers.`;
+    process.stderr.write(`${text}\n`);
+    return confirm('Delete the keys from ZooKeeper?', flags);
+  };
+  await using _ = await config.dataDir.lock();
+  const { own, others } = await deleteCopy(
+    contextOf(config, stderrLogger(config)),
+    approve,
+    signal,
+  );
+  process.stdout.write(
+    `Deleted ${formatCountOf(own, 'key')} and the checkpoint, and kept ${formatCountOf(others, 'key')}. Disable the service, or its next start copies ZooKeeper again.\n`,
+  );
 }
 
 async function leaveBoth(config: Config, current: Config): Promise<void> {

@@ -14,6 +14,7 @@ import {
 } from '../../server/promotion/types.ts';
 import type { RestartKind } from '../../server/restarts/types.ts';
 import { describeRestart, NAMED_LIKE_A_LOCK } from '../../server/restarts/types.ts';
+import { describeCopier } from '../../server/status/fields/copier-status.ts';
 
 /*
  * Formats the result of `promote`, which ends replication and opens the destination to clients.
@@ -195,6 +196,7 @@ function issueLines(status: PromotionStatus): readonly string[] {
     ...hindrances.map(issue => `  blocker: ${issueText(issue)}`),
     ...warningLines(status),
     ...restartLines(status),
+    ...copierLines(status),
     // Do not repeat an error that is already listed as a blocker.
     ...(error === undefined || hindrances.some(({ code }) => code === error.code)
       ? []
@@ -220,6 +222,7 @@ export function rehearsalPlanLines(plan: PromotionStatus): readonly string[] {
     `A rehearsal makes ${destinationText(plan)} writable, and stops updating it until you end the rehearsal.`,
     ...warningLines(plan),
     ...restartLines(plan, 'locks'),
+    ...copierLines({ ...plan, rehearsal: true }),
   ].map(printable);
 }
 
@@ -350,6 +353,12 @@ function restartLines({ restarts = [], dry_run }: PromotionStatus, only?: Restar
     .filter(({ kind, code }) => kind !== 'revisions' || (dry_run && code === undefined))
     .filter(({ kind }) => kind === (only ?? kind))
     .map(restart => `  restart: ${describeRestart(restart)}`);
+}
+
+/** A line does not change when its copier arrives, so that it is printed once. */
+function copierLines({ copiers = [], rehearsal, complete }: PromotionStatus): string[] {
+  const occasion = rehearsal ? 'rehearsal' : complete === undefined ? 'standby' : 'promotion';
+  return copiers.map(each => `  copier: ${describeCopier({ ...each, arrived: false }, occasion)}`);
 }
 
 function headline(status: PromotionStatus, refusal = 'Not promoted.'): string {

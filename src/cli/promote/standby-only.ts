@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import { required } from '../../base/util/required.ts';
 import { completeEtcdctl } from '../../clusters/etcdctl-commands.ts';
+import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
 import { PairAccess } from '../../clusters/primary/pair-access.ts';
 import type { Context } from '../../config/context.ts';
 import { requireEndpoints } from '../../config/required.ts';
@@ -17,6 +18,7 @@ import {
 import { clientsFile, readClients, UNEXAMINED } from '../../server/restarts/client-watch.ts';
 import { withRestarts } from '../../server/restarts/facts.ts';
 import type { Clients } from '../../server/restarts/restarts.ts';
+import { describeCopiers } from '../../server/status/probes/copier-watch.ts';
 import type { PromotionMethod } from './fence.ts';
 import type { PromotionPrinter } from './promotion-printer.ts';
 import { statusToReport } from './report.ts';
@@ -53,8 +55,9 @@ export function fromStandby(
       printer.show(promotion.status);
       let surveying: Promise<Clients> | undefined;
       let clients: Clients | undefined;
+      let copiers: PromotionStatus['copiers'];
       const survey = async (status: PromotionStatus): Promise<Clients> => {
-        clients = await findClients(context, status, signal);
+        ({ clients, copiers } = await findClients(context, status, signal));
         return clients;
       };
       const describe = (status: PromotionStatus): PromotionStatus => {
@@ -65,7 +68,10 @@ export function fromStandby(
           ...warning,
           text: completeEtcdctl(warning.text, config, false),
         }));
-        return withFlags({ ...(named ?? status), warnings }, optionFlags(request));
+        return withFlags(
+          { ...(named ?? status), warnings, ...(copiers?.length && { copiers }) },
+          optionFlags(request),
+        );
       };
       const timer = setInterval(() => {
         const current = promotion.status;
@@ -89,7 +95,7 @@ async function findClients(
   context: Context,
   status: PromotionStatus,
   signal: AbortSignal,
-): Promise<Clients> {
+): Promise<{ readonly clients: Clients } & Pick<PromotionStatus, 'copiers'>> {
   const { config, logger } = context;
   const isReplica = config.mode === 'replica';
   const known = (await clientsFile(context).load())?.clients ?? UNEXAMINED;
@@ -97,13 +103,19 @@ async function findClients(
   try {
     if (status.error === undefined && !(isReplica && status.dry_run)) {
       const found = await access.use('destination', client => readClients(client, config), signal);
-      // Only a comparison with the primary could renew this.
-      return { ...found, rejection: known.rejection };
+      const reader = new OtherPairsReader(config.checkpointPrefix);
+      const pairs = await access.use('destination', client => reader.read(client, []), signal);
+      const pair = [BigInt(`0x${status.cluster_id}`), pairs.clusterId];
+      return {
+        // Only a comparison with the primary could renew this.
+        clients: { ...found, rejection: known.rejection },
+        copiers: describeCopiers(pairs, pair, { isStandby: !isReplica }),
+      };
     }
   } catch (error) {
     logger.info({ reason: errorText(error) }, 'could not survey the clients');
   }
-  return known;
+  return { clients: known };
 }
 
 function createPromotion(

@@ -147,14 +147,18 @@ function planLines(plan: UndoPlan, service: Status | undefined): string[] {
 function useLines({ later_revisions: later }: UndoPlan, service: Status | undefined): string[] {
   const foundAt = service?.old_source?.promoted_undated_write_before;
   const writtenAt = foundAt ?? service?.old_source?.promoted_last_client_write_at;
+  const isZooKeeper = service?.source.kind === 'zookeeper';
+  const alternative = isZooKeeper
+    ? 'The undo saves and discards their writes'
+    : 'To keep their writes, run `etcd-syncer failback` instead';
   const isInUse = writtenAt !== undefined && Date.now() - Date.parse(writtenAt) < RECENT_WRITE_MS;
   return [
-    ...lastWriteLines(service?.old_source),
+    ...lastWriteLines(service?.old_source, { isZooKeeper, hasChanged: (later ?? 0) > 0 }),
     later !== undefined &&
       later > 0 &&
       `The promoted cluster has up to ${formatCountOf(later, 'revision')} of its own.`,
     isInUse &&
-      `Warning: clients ${foundAt ? 'may have' : 'have'} written to the promoted cluster in the last five minutes. To keep their writes, run \`etcd-syncer failback\` instead.`,
+      `Warning: clients ${foundAt ? 'may have' : 'have'} written to the promoted cluster in the last five minutes. ${alternative}.`,
   ].filter(line => line !== false);
 }
 

@@ -6,10 +6,10 @@ import {
   utf8ToByteString,
 } from '../../base/model/bytes.ts';
 import { VIRTUAL_NAME_PREFIX } from '../../base/model/changes.ts';
-import { NO_FILTER_TEXT } from '../../base/model/key-filter.ts';
 import { decodeJson, HEX_ID } from '../../base/util/stored-json.ts';
-import { filterHash, tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
+import { tryDecodeCheckpoint } from '../../checkpoint/checkpoint.ts';
 import { readOwnKeys } from '../../checkpoint/own-keys.ts';
+import { isUnfiltered } from '../../checkpoint/scope.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
@@ -80,7 +80,7 @@ export function prefixOfPromotionKey(key: ByteString, clusterId: bigint): ByteSt
 }
 
 /** Returns undefined if a key of this name says nothing about a role. */
-function nestedPrefixOf(name: string): string | undefined {
+export function nestedPrefixOf(name: string): string | undefined {
   const [, ofRecord] = RECORD_NAME.exec(name) ?? REHEARSAL_NAME.exec(name) ?? [];
   const [, nested] = CHECKPOINT_NAME.exec(name) ?? [];
   return ofRecord ?? (nested === '' || !NOT_NESTED.test(name) ? nested : undefined);
@@ -122,9 +122,9 @@ function stateOf({ opening, successor }: Checkpoint): Following['state'] | undef
 }
 
 /** A failback proves that the source has been this cluster's standby. */
-function isPartialCopy({ source, filter, keepsForeign, followsFailback }: Checkpoint): boolean {
-  const isFiltered = filter !== undefined && filter !== filterHash({ text: NO_FILTER_TEXT });
-  return !followsFailback && (source === 'zookeeper' || isFiltered || keepsForeign === true);
+function isPartialCopy(checkpoint: Checkpoint): boolean {
+  const { keepsForeign, followsFailback } = checkpoint;
+  return !followsFailback && (!isUnfiltered(checkpoint) || keepsForeign === true);
 }
 
 /** A primary has virtual members too while a switchover begins, but one of its own members leads it. */

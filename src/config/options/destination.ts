@@ -1,4 +1,5 @@
 import { APPLIES } from '../../base/model/configuration.ts';
+import { DEFAULT_CHECKPOINT_PREFIX } from '../../checkpoint/copies.ts';
 import { COMMANDS_USING, file, type OptionTable, secretFile, type ValuesOf } from '../option.ts';
 import { count, endpoint, flag, list, size, text, word } from '../values.ts';
 
@@ -62,7 +63,7 @@ export const DESTINATION_OPTIONS = {
   },
   checkpointPrefix: {
     schema: text.min(1),
-    default: '__etcd_syncer__/',
+    default: DEFAULT_CHECKPOINT_PREFIX,
     placeholder: '<prefix>',
     help: 'prefix under which the replication checkpoint is stored at the standby; keys under it are never replicated',
     commands: COMMANDS_USING.destinationClient,

@@ -1,6 +1,7 @@
 import { errorText, SyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../base/model/bytes.ts';
+import { isDubboDirectory } from '../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { pause } from '../../base/util/pause.ts';
 import type { AuditMark } from '../../checkpoint/types.ts';
@@ -11,6 +12,7 @@ import { targetPages } from '../../etcd/paging/key-pages.ts';
 import type { Change } from '../../old-source/change.ts';
 import { type AuditStatus, describeChangedKeys } from '../../server/status/fields/audit-status.ts';
 import type { Evidence } from '../../storage/data-dir/evidence-file.ts';
+import type { RecentDeletes } from '../writer/recent-deletes.ts';
 import { statePages } from '../writer/state-pages.ts';
 import type { DestinationWriter } from '../writer/writer.ts';
 import { ForeignWrites } from './foreign-writes.ts';
@@ -22,6 +24,7 @@ import { type States, Suspects } from './suspects.ts';
 /** After a comparison of all keys, the next one waits this many times as long as it took. */
 const SCAN_PAUSE_FACTOR = 10;
 const EXAMPLES = 3;
+const MAX_ADDITIONS = 16;
 const START = '' as ByteString;
 /** Stored while keys differ, so that the next process finds them again. */
 const COMPARE_ALL: AuditMark = { revision: 0, version: 0 };
@@ -31,7 +34,11 @@ export interface KeyAuditOptions {
   readonly filter: KeyFilter;
   readonly checkpointKey: ByteString;
   readonly states: States;
-  readonly writer: Pick<DestinationWriter, 'checkpoint' | 'setAudited' | 'refreshCheckpoint'>;
+  readonly writer: Pick<
+    DestinationWriter,
+    'checkpoint' | 'setAudited' | 'refreshCheckpoint' | 'noteOtherWriter'
+  >;
+  readonly recentDeletes?: Pick<RecentDeletes, 'forget'>;
   /** True while the destination should equal the states: it is seeded, and not being promoted. */
   readonly isComparable: () => boolean;
   readonly strayPut: Evidence<StrayPut>;
@@ -115,7 +122,11 @@ export class KeyAudit implements Disposable {
     // The writes of the first round may be of any age, even from before the failback.
     const seeksStrays = followsFailback && !keepsForeign && this.#mark !== undefined;
     await this.#trackLeftovers(current);
+    const additions: number[] = [];
     const add = (change: Change): void => {
+      if (change.value !== undefined) this.#options.recentDeletes?.forget(change.key);
+      if (additions.length < MAX_ADDITIONS && this.#isAddition(change))
+        additions.push(change.revision);
       this.#suspects.add(change.key);
       this.#leftovers?.add(change);
       if (seeksStrays) this.#strays.add(change);
@@ -127,11 +138,23 @@ export class KeyAudit implements Disposable {
     this.#mark = current;
     await this.#strays.confirm(async at => (await writerOf(this.#options, at)) === 'other');
     await this.#leftovers?.update();
+    // The writes of an earlier process are among the changes too.
+    for (const revision of additions)
+      if ((await writerOf(this.#options, revision)) !== 'pair') writer.noteOtherWriter();
     if (this.#needsScan && this.#suspects.isEmpty) await this.#scan();
     await this.#compareSuspects();
     this.#needsScan ||= this.#suspects.hasOverflowed;
     this.#suspects.hasOverflowed = false;
     this.#publish(current, startedMs);
+  }
+
+  /** True for the first keys of a service registry that neither a lease nor the source accounts for. */
+  #isAddition({ key, value, lease = 0n }: Change): boolean {
+    const { filter, writer, states } = this.#options;
+    if (!filter.sharesKeys || writer.checkpoint?.hasOtherWriters || !filter.isTarget(key))
+      return false;
+    if (value === undefined || lease !== 0n || isDubboDirectory(key, value)) return false;
+    return states.resolved.getKeyHead(filter.unmap(key)) === undefined;
   }
 
   /** Their record is written before a pipeline starts, and deleted by another client. */
@@ -158,7 +181,7 @@ export class KeyAudit implements Disposable {
     for await (const { rows } of join(statePages(states.confirmed, filter, START), actual)) {
       if (!isComparable()) return;
       for (const { key, source, destination } of rows)
-        if (source && this.#suspects.isChanged(source, destination)) this.#suspects.add(key);
+        if (source && this.#suspects.isChanged(key, source, destination)) this.#suspects.add(key);
       // Replication keeps at least half of the process and of the link.
       await pause(performance.now() - pageMs, signal);
       pageMs = performance.now();

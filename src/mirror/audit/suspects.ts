@@ -1,5 +1,6 @@
 import type { ByteString } from '../../base/model/bytes.ts';
 import type { StateReader } from '../../base/model/changes.ts';
+import { isEquivalent } from '../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { KeyContent } from '../../etcd/paging/page-cursor.ts';
 import { liveLeases } from '../writer/state-pages.ts';
@@ -76,16 +77,16 @@ export class Suspects {
     this.#keys.delete(key);
     if (record === undefined || record.modRevision !== revision) return;
     const expected = { value: record.value, lease: liveLeases(resolved)(record.lease) };
-    if (this.isChanged(expected, found)) this.#keys.set(key, { revision, differs: true });
+    if (this.isChanged(key, expected, found)) this.#keys.set(key, { revision, differs: true });
   }
 
   /**
    * In a service registry, a service may register the same key at the destination, under a lease of
    * its own. If that deletes the key, KeyRestorer writes it again.
    */
-  isChanged(expected: KeyContent, found: KeyContent | undefined): boolean {
+  isChanged(key: ByteString, expected: KeyContent, found: KeyContent | undefined): boolean {
     if (found?.lease !== expected.lease) return !this.#filter.sharesKeys;
-    return Buffer.compare(found.value, expected.value) !== 0;
+    return !isEquivalent(key, expected.value, found.value);
   }
 
   #revisionIn(state: keyof States, key: ByteString): number | undefined {

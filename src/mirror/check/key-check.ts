@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto';
 import { SyncerError } from '../../base/errors/errors.ts';
 import type { ByteString } from '../../base/model/bytes.ts';
+import { isEquivalent, isWrittenBySubscriber } from '../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { inParallel } from '../../base/util/in-parallel.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
@@ -183,7 +184,8 @@ export class KeyCheck {
       const { key, source, destination } = row;
       if (!this.#options.source.isKnown(key, pair)) unknown += 1;
       else if (source === undefined) {
-        if (keepsForeign) foreign += 1;
+        if (keepsForeign || (destination && isWrittenBySubscriber(key, destination.value)))
+          foreign += 1;
         else found.push(presenceDifference('key-extra', row));
       } else if (destination === undefined) found.push(presenceDifference('key-missing', row));
       else {
@@ -192,7 +194,7 @@ export class KeyCheck {
         if (!bindingsMatch) found.push(bindingDifference(row));
         if (this.#readsAllValues) {
           values += 1;
-          if (!isEqual(source.value, destination.value)) {
+          if (!isEquivalent(key, source.value, destination.value)) {
             found.push(valueDifference(key, source.value, destination.value));
           }
         } else if (withValues && isSampled(key, seed, share)) sampled.push(key);
@@ -218,7 +220,7 @@ export class KeyCheck {
         source.value(key, pair),
         valueAt(destination, key, pair.destinationRevision, pace, retryBudget),
       ]);
-      if (!isEqual(atSource, atDestination))
+      if (!isEquivalent(key, atSource, atDestination))
         found.push(valueDifference(key, atSource, atDestination));
     });
     return found;
@@ -278,8 +280,4 @@ export function valueDifference(
 export function describeValue(value: Uint8Array): ByteString {
   const hash = createHash('sha256').update(value).digest('hex').slice(0, DIGEST_CHARS);
   return `${value.length} bytes, sha256 ${hash}` as ByteString;
-}
-
-function isEqual(a: Uint8Array, b: Uint8Array): boolean {
-  return Buffer.compare(a, b) === 0;
 }

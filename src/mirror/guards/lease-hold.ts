@@ -3,13 +3,18 @@ import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { orAborted } from '../../base/util/or-aborted.ts';
 import { pause, withTimeout } from '../../base/util/pause.ts';
 import { retry } from '../../base/util/retry.ts';
-import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import {
+  checkpointKey,
+  type FoundCheckpoint,
+  readCheckpoint,
+} from '../../checkpoint/checkpoint.ts';
 import { promotionOf } from '../../checkpoint/opening.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
 import { keyFilterOf } from '../../config/key-filter.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { unlessDenied } from '../../etcd/client/grpc-errors.ts';
 import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import type { ConfirmedState } from '../writer/leases/lease-recovery.ts';
 import { LeaseScope } from '../writer/leases/lease-scope.ts';
@@ -25,6 +30,8 @@ const RENEW_TIMEOUT_MS = 15_000;
 /** A healthy source responds sooner, so a normal start does not pay for reading all leases. */
 const HOLD_DELAY_MS = 500;
 
+type Found = Partial<Pick<FoundCheckpoint, 'checkpoint' | 'answeredBy'>>;
+
 export interface LeaseHoldOptions extends Context {
   readonly clusterId: bigint;
 }
@@ -33,8 +40,9 @@ export interface LeaseHoldOptions extends Context {
  * Keeps the replicated leases alive at the destination while replication is stopped, so that their
  * keys do not expire there. It only sends keepalives, and never grants, revokes or writes.
  *
- * It polls the checkpoint, and stops once that key records a promotion or is deleted: the leases
- * then belong to the destination's clients.
+ * It polls the checkpoint, and stops once that key records a promotion: the leases then belong to
+ * the destination's clients. A missing checkpoint is no reason to stop, since a destination that was
+ * restored or has failed over may still have the leases.
  */
 export class LeaseHold {
   readonly #options: LeaseHoldOptions;
@@ -85,11 +93,11 @@ export class LeaseHold {
   /**
    * Keeps the leases alive until the signal is aborted or `isDone` accepts the checkpoint, and then
    * returns true. Retries while the destination is down. Returns false if it had to stop earlier,
-   * because of a promotion, a deleted checkpoint or a permanent error.
+   * because of a promotion or a permanent error.
    */
   async keepUntil(
     signal: AbortSignal,
-    isDone: (checkpoint: Checkpoint) => boolean = () => false,
+    isDone: (checkpoint: Checkpoint | undefined) => boolean = () => false,
   ): Promise<boolean> {
     const { logger } = this.#options;
     let endedCleanly = false;
@@ -100,15 +108,15 @@ export class LeaseHold {
           retry(() => this.#readCheckpoint(client), retryOptions),
           signal,
         );
-      let checkpoint = await read();
-      if (!this.#adoptAll(keeper, checkpoint)) return;
+      let found = await read();
+      if (!this.#adoptAll(keeper, found)) return;
       keeper.start();
       logger.info({ leases: this.#leases.length }, 'renewing leases while replication is stopped');
       do {
         await pause(POLL_MS, signal);
-        checkpoint = await read();
-      } while (isStandby(checkpoint) && !isDone(checkpoint));
-      endedCleanly = isStandby(checkpoint);
+        found = await read();
+      } while (this.#mayRenew(found) && !isDone(found.checkpoint));
+      endedCleanly = this.#mayRenew(found);
     });
     return endedCleanly || signal.aborted;
   }
@@ -135,19 +143,24 @@ export class LeaseHold {
     }
   }
 
-  async #readCheckpoint(client: EtcdClient): Promise<Checkpoint | undefined> {
+  /** A user that has lost its permission for the checkpoint may still be able to renew. */
+  async #readCheckpoint(client: EtcdClient): Promise<Found> {
     const { config, clusterId } = this.#options;
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
-    return (await readCheckpoint(client, key)).checkpoint;
+    return (await unlessDenied(readCheckpoint(client, key))) ?? {};
   }
 
-  /**
-   * Hands all leases to the keeper for renewal. Returns false instead if the destination is
-   * promoted or has no checkpoint.
-   */
-  #adoptAll(keeper: LeaseKeeper, checkpoint: Checkpoint | undefined): boolean {
-    if (!isStandby(checkpoint)) return false;
-    keeper.setScope(new LeaseScope(keyFilterOf(this.#options.config), checkpoint));
+  /** A rehearsal leaves the leases' owners at the source. The source's own leases are never renewed. */
+  #mayRenew({ checkpoint, answeredBy }: Found): boolean {
+    if (checkpoint !== undefined) return promotionOf(checkpoint) === undefined;
+    const { config, clusterId } = this.#options;
+    return config.source === 'zookeeper' || (answeredBy ?? clusterId) !== clusterId;
+  }
+
+  /** Hands all leases to the keeper for renewal. Returns false instead if they must not be renewed. */
+  #adoptAll(keeper: LeaseKeeper, found: Found): boolean {
+    if (!this.#mayRenew(found)) return false;
+    keeper.setScope(new LeaseScope(keyFilterOf(this.#options.config), found.checkpoint));
     for (const { id, ttl, hasKeys } of this.#leases) {
       keeper.adopt(id, ttl);
       if (hasKeys) keeper.markInUse(id);
@@ -173,9 +186,4 @@ export function holdLeases(options: LeaseHoldOptions, state: ConfirmedState): Di
       );
     });
   return { [Symbol.dispose]: () => released.abort() };
-}
-
-/** A rehearsal leaves the leases' owners at the source. */
-function isStandby(checkpoint: Checkpoint | undefined): checkpoint is Checkpoint {
-  return checkpoint !== undefined && promotionOf(checkpoint) === undefined;
 }

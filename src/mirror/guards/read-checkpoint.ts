@@ -1,12 +1,19 @@
+import type { ErrorCode } from '../../base/errors/error-codes.ts';
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import { utf8ToByteString } from '../../base/model/bytes.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
 import { destinationCluster, sourceCluster } from '../../clusters/cluster.ts';
 import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 
 /** A timeout is harmless: the checkpoint is validated again before anything is written. */
 const DEADLINE_MS = 2_000;
+
+const FINAL: readonly ErrorCode[] = ['DEST_CHECKPOINT_FORMAT', 'DEST_NOT_EMPTY', 'CONFIG_INVALID'];
+
+/** Runs before the read, and may replace the checkpoint. */
+type Prepare = (client: EtcdClient) => Promise<unknown>;
 
 /**
  * Reads the destination's checkpoint before the source is opened, so that no learner is added for a
@@ -23,9 +30,10 @@ const DEADLINE_MS = 2_000;
 export async function readCheckpointEarly(
   context: Context,
   clusterId: bigint,
+  prepare?: Prepare,
 ): Promise<Checkpoint | undefined> {
   const { config } = context;
-  const found = await readIfReachable(context, clusterId);
+  const found = await readIfReachable(context, clusterId, prepare);
   if (found === undefined || (await config.dataDir.clusterId()) !== undefined) return found;
   if (found.successor !== undefined) {
     const ids = [found.successor, clusterId].map(id => id.toString(16));
@@ -51,18 +59,21 @@ export async function confirmPair(
 async function readIfReachable(
   context: Context,
   clusterId: bigint,
+  prepare: Prepare | undefined,
 ): Promise<Checkpoint | undefined> {
   const { config, logger } = context;
   const limits = { deadlineMs: DEADLINE_MS };
   using client = await destinationCluster(context).connect(limits);
   try {
     const key = checkpointKey(utf8ToByteString(config.checkpointPrefix), clusterId);
+    await prepare?.(client);
     const { checkpoint, answeredBy } = await readCheckpoint(client, key);
-    if (checkpoint !== undefined) await confirmPair(context, clusterId, answeredBy);
+    if (checkpoint === undefined) return undefined;
+    await confirmPair(context, clusterId, answeredBy);
     return checkpoint;
   } catch (error) {
     const { code, message } = toSyncerError(error);
-    if (code === 'DEST_CHECKPOINT_FORMAT' || code === 'CONFIG_INVALID') throw error;
+    if (FINAL.includes(code)) throw error;
     logger.debug({ code, reason: message }, 'could not read the checkpoint before starting');
     return undefined;
   }

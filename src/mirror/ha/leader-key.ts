@@ -3,6 +3,7 @@ import { SyncerError } from '../../base/errors/errors.ts';
 import { type ByteString, utf8ToByteString } from '../../base/model/bytes.ts';
 import { decodeJson } from '../../base/util/stored-json.ts';
 import { checkpointKey } from '../../checkpoint/checkpoint.ts';
+import { LEARNER_SUFFIX } from '../../checkpoint/copies.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import { toBigInt, toId, toNumber } from '../../etcd/client/int64.ts';
 import { Writer } from '../../etcd/wire/cursor.ts';
@@ -59,12 +60,12 @@ export interface LeaderLease {
  * holds etcd-syncer's own keys and is never replicated.
  */
 export function leaderKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
-  return checkpointSubkey(checkpointPrefix, clusterId, 'leader');
+  return `${checkpointKey(checkpointPrefix, clusterId)}/leader` as ByteString;
 }
 
-/** Returns the key of the learner record that the instances share. "seat" is the stored name. */
+/** Returns the key of the learner record that the instances share. */
 export function learnerRecordKey(checkpointPrefix: ByteString, clusterId: bigint): ByteString {
-  return checkpointSubkey(checkpointPrefix, clusterId, 'seat');
+  return (checkpointKey(checkpointPrefix, clusterId) + LEARNER_SUFFIX) as ByteString;
 }
 
 /**
@@ -73,10 +74,6 @@ export function learnerRecordKey(checkpointPrefix: ByteString, clusterId: bigint
  */
 export function lastLeaderKey(leaderKey: ByteString): ByteString {
   return (leaderKey + utf8ToByteString('/last')) as ByteString;
-}
-
-function checkpointSubkey(prefix: ByteString, clusterId: bigint, name: string): ByteString {
-  return (checkpointKey(prefix, clusterId) + utf8ToByteString(`/${name}`)) as ByteString;
 }
 
 /**

@@ -20,12 +20,14 @@ import { AuthWriter } from '../writer/auth/auth-writer.ts';
 import { HeldAuthFiles } from '../writer/auth/held-auth.ts';
 import { LeaseKeeper } from '../writer/leases/lease-keeper.ts';
 import type { DestinationParts } from '../writer/parts.ts';
+import { RecentDeletes } from '../writer/recent-deletes.ts';
 import { DestinationWriter, type WriterOptions } from '../writer/writer.ts';
 
 /** The destination's writer and the components it uses. */
 export interface Destination
   extends Pick<DestinationParts, 'client' | 'filter' | 'leases' | 'auth'> {
   readonly writer: DestinationWriter;
+  readonly recentDeletes: RecentDeletes;
 }
 
 type DestinationEvents = Pick<
@@ -70,6 +72,7 @@ export function buildDestination(
           savedUsers: revision => readSavedUsers(config.dataDir, revision, logger),
           onUnanswered: subject => writer.onAuthUnanswered(subject),
         });
+  const recentDeletes = new RecentDeletes(config.dataDir, logger);
   const limits = txnLimits(config.maxTxnOps, config.maxRequestBytes, filter.sharesKeys);
   const writer: DestinationWriter = new DestinationWriter({
     client,
@@ -77,6 +80,7 @@ export function buildDestination(
     auth,
     filter,
     limits,
+    recentDeletes,
     measureLimits: () => measureLimits(config, limits, client, logger),
     clusterId,
     checkpointKey: checkpointKey(checkpointPrefix, clusterId),
@@ -87,7 +91,7 @@ export function buildDestination(
     onError,
     ...events,
   });
-  return { client, filter, leases, auth, writer };
+  return { client, filter, leases, auth, writer, recentDeletes };
 }
 
 /** Measures the limits that the options leave at their defaults. The others are the operator's choice. */

@@ -27,7 +27,9 @@ import { KeyRestorer } from '../writer/key-restorer.ts';
 import { LeaseSweep } from '../writer/leases/lease-sweep.ts';
 import { ownershipOf } from '../writer/ownership.ts';
 import { renamedAuth } from '../writer/planner/renamed-auth.ts';
+import type { DestinationFacts } from '../writer/validate-checkpoint.ts';
 import { ApplyLoop } from './apply-loop.ts';
+import { copyCopierKeys } from './copier-keys.ts';
 import { buildDestination, type Destination } from './destination.ts';
 import { OutcomeCounts } from './outcome-counts.ts';
 import { SnapshotInstall } from './snapshot-install.ts';
@@ -44,6 +46,7 @@ import { StateCommitter } from './state-committer.ts';
 const DRAIN_TIMEOUT_MS = 10_000;
 /** How often the destination's health is checked while there is nothing to write. */
 const PROBE_MS = 5_000;
+const SAVE_MS = 5_000;
 /** Above this many unconfirmed entries, throughput matters more than how recent the state is. */
 const MIN_BACKLOG_ENTRIES = 1_000;
 
@@ -68,6 +71,7 @@ interface PipelineOptions {
    * `refuseReversed`.
    */
   readonly refuseReversed: () => Promise<void>;
+  readonly followDestination?: () => Promise<DestinationFacts>;
   /**
    * Called when the destination has everything that the source had at startup, and again whenever
    * it catches up after entries were missing.
@@ -129,6 +133,7 @@ export class Pipeline {
   #hasSuccessor = false;
   #applying: Promise<void> = Promise.resolve();
   #writing: Promise<void> = Promise.resolve();
+  #saving: Promise<void> = Promise.resolve();
 
   constructor(context: RunContext, options: PipelineOptions) {
     const { config, logger, metrics, errors } = context;
@@ -424,6 +429,7 @@ export class Pipeline {
     const { logger } = this.#context;
     const { clusterId, kind, memberId } = this.source.identity;
     const { writer } = this.destination;
+    const { followDestination } = this.#options;
     const local = {
       clusterId,
       source: kind,
@@ -432,6 +438,7 @@ export class Pipeline {
       checkpointIndex: storage.state.checkpointIndex,
       history: storage.history,
       refuseReversed: this.#options.refuseReversed,
+      ...(followDestination && { followDestination }),
     };
     if (this.#options.hold) await this.#receiveOnly(this.#options.hold);
     const checkpoint = await writer.open(local);
@@ -455,6 +462,8 @@ export class Pipeline {
     void this.audits.run();
     if (this.#context.config.compactStandby) void new StandbyCompactor(this.#context, this).run();
     void repeat(() => this.#probeDestination(), PROBE_MS, this.#abort.signal);
+    this.#saving = repeat(() => this.destination.recentDeletes.save(), SAVE_MS, this.#abort.signal);
+    void copyCopierKeys(this.#context, this);
     await done;
   }
 
@@ -627,6 +636,7 @@ export class Pipeline {
     detach?.();
     this.#abort.abort();
     await this.#writing;
+    await this.#saving.then(() => this.destination.recentDeletes.save());
     if (this.#mustDeleteCheckpoint) await writer.withdraw();
     await this.#stateCommitter.idle();
     if (detach === undefined) await this.source.stop();

@@ -62,7 +62,8 @@ export class SnapshotInstall {
 
   /** Records the deletes of an entry that is not sent, so that the next comparison applies them. */
   onSkipped(changes: readonly Change[]): void {
-    if (this.#options.writer.checkpoint?.keepsForeign === true) this.#skipped.add(changes);
+    const { keepsForeign, seeding } = this.#options.writer.checkpoint ?? {};
+    if (keepsForeign || seeding?.succession !== undefined) this.#skipped.add(changes);
   }
 
   /**

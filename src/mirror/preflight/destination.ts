@@ -6,6 +6,7 @@ import { type ByteString, fromByteString, utf8ToByteString } from '../../base/mo
 import type { SourceIdentity } from '../../base/model/source-identity.ts';
 import { formatBytes, formatCount } from '../../base/util/units.ts';
 import { checkpointKey, readCheckpoint } from '../../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../../checkpoint/types.ts';
 import {
   type ClusterCheckpoints,
   findLoop,
@@ -14,6 +15,8 @@ import {
   pairReversedError,
   readClusterCheckpoints,
 } from '../../checkpoint/upstream.ts';
+import { OtherPairsReader } from '../../clusters/primary/other-pairs.ts';
+import { findCopy } from '../../clusters/primary/succession.ts';
 import { type FilterConfig, keyFilterOf } from '../../config/key-filter.ts';
 import type { DestinationConfig } from '../../config/options/destination.ts';
 import type { ProgramConfig } from '../../config/options/program.ts';
@@ -133,9 +136,8 @@ export async function checkDestinationContents(
   sourceId: bigint | undefined,
 ): Promise<Finding> {
   const check = 'destination contents';
-  const prefix = utf8ToByteString(config.checkpointPrefix);
-  const { checkpoint } =
-    sourceId === undefined ? {} : await readCheckpoint(client, checkpointKey(prefix, sourceId));
+  const checkpoint =
+    sourceId === undefined ? undefined : await findCheckpoint(config, client, sourceId);
   if (checkpoint && isPromoted(checkpoint)) {
     if (!config.afterPromote) refusePromoted(checkpoint);
     const text = 'the standby has been promoted: nothing is replicated until a failback';
@@ -164,6 +166,19 @@ export async function checkDestinationContents(
   return checkpoint === undefined
     ? ok(check, 'no keys under the destination prefixes')
     : ok(check, `has a checkpoint of this primary at index ${formatCount(checkpoint.index)}`);
+}
+
+/** At a cluster that has taken over from the destination, `run` starts from the checkpoint's copy. */
+async function findCheckpoint(
+  { checkpointPrefix }: DestinationConfig,
+  client: EtcdClient,
+  sourceId: bigint,
+): Promise<Checkpoint | undefined> {
+  const key = checkpointKey(utf8ToByteString(checkpointPrefix), sourceId);
+  const { checkpoint } = await readCheckpoint(client, key);
+  if (checkpoint !== undefined) return checkpoint;
+  const pairs = await new OtherPairsReader(checkpointPrefix).read(client, [sourceId]);
+  return findCopy(pairs, sourceId)?.checkpoint;
 }
 
 /**

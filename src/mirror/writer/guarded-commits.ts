@@ -84,14 +84,27 @@ export interface CommitOptions {
  */
 export type CheckpointScope = Pick<
   Checkpoint,
-  'filter' | 'skipsAuth' | 'keepsForeign' | 'followsFailback' | 'servesOtherPairs' | 'upstream'
+  | 'filter'
+  | 'prefix'
+  | 'skipsAuth'
+  | 'keepsForeign'
+  | 'followsFailback'
+  | 'servesOtherPairs'
+  | 'upstream'
 >;
 
 /** Checkpoint fields that a claim inherits from the existing checkpoint. */
-type Lineage = Pick<
-  Checkpoint,
-  'source' | 'history' | 'diverged' | 'doubt' | 'learnerId' | 'audited'
->;
+const LINEAGE = [
+  'history',
+  'diverged',
+  'doubt',
+  'learnerId',
+  'hasOtherWriters',
+  'leaseSeries',
+  'primaryEpoch',
+  'isIndirect',
+] as const;
+type Lineage = Pick<Checkpoint, 'source' | 'audited' | (typeof LINEAGE)[number]>;
 
 type PutOp = Extract<KeyOp, { readonly kind: 'put' }>;
 
@@ -199,6 +212,7 @@ export class GuardedCommits {
     const { refuseReversed = async () => undefined } = local;
     return await this.retry('claim the checkpoint at the standby', async () => {
       const { client, checkpointKey, clusterId, writerName } = this.#destination;
+      const facts = await local.followDestination?.();
       const found = await readCheckpoint(client, checkpointKey);
       // `local.source` is unset when the data comes from a backup file. Do not convert a checkpoint
       // of another --source then: that discards its position, and an old backup could roll the
@@ -213,12 +227,12 @@ export class GuardedCommits {
       if (isFirst) await refuseReversed();
       const { seeding, ...prepared } = await prepare(existing);
       const source = local.source === 'raft' ? undefined : local.source;
-      const scope = { ...prepared, source };
-      const { history, diverged, doubt, learnerId, upstream = [] } = existing ?? {};
+      const scope = { ...prepared, ...facts, source };
+      const lineage: Lineage = Object.fromEntries(LINEAGE.map(name => [name, existing?.[name]]));
       // Without a mark, as from an older release, the audit begins at the last write.
       const { revision, version } = found;
       const audited = existing && (existing.audited ?? { revision, version });
-      this.#repeatedFields = { ...scope, upstream, history, diverged, doubt, learnerId, audited };
+      this.#repeatedFields = { ...lineage, ...scope, upstream: existing?.upstream ?? [], audited };
       const claimed: Checkpoint = {
         ...(existing ?? { clusterId, index: 0, term: 0, revision: 1, partsDone: 0 }),
         ...scope,
@@ -335,7 +349,7 @@ export class GuardedCommits {
    * Sets a field for all later checkpoints. A change makes `ageMs` infinite, so that the writer
    * rewrites the checkpoint immediately.
    */
-  setField<Name extends 'upstream' | 'learnerId' | 'doubt'>(
+  setField<Name extends 'upstream' | 'learnerId' | 'doubt' | 'hasOtherWriters' | 'leaseSeries'>(
     name: Name,
     value: Checkpoint[Name],
   ): void {

@@ -5,6 +5,7 @@ import type { TxnLimits } from '../../config/txn-limits.ts';
 import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
 import type { AuthWriter } from './auth/auth-writer.ts';
 import type { LeaseKeeper } from './leases/lease-keeper.ts';
+import type { RecentDeletes } from './recent-deletes.ts';
 
 /** The client, helpers and settings shared by all code that writes to a destination. */
 export interface DestinationParts {
@@ -13,6 +14,7 @@ export interface DestinationParts {
   /** undefined if users and roles are not replicated. */
   readonly auth: AuthWriter | undefined;
   readonly filter: KeyFilter;
+  readonly recentDeletes?: RecentDeletes;
   readonly limits: TxnLimits;
   /** Asks the destination for its limits, which may be higher. Never rejects. */
   readonly measureLimits?: (() => Promise<TxnLimits>) | undefined;

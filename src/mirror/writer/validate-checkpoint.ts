@@ -28,7 +28,12 @@ export interface LocalPosition extends SourceIdentity {
    * replication loop.
    */
   readonly refuseReversed?: () => Promise<void>;
+  /** Called before the checkpoint is read, which it may replace if the destination has failed over. */
+  readonly followDestination?: () => Promise<DestinationFacts>;
 }
+
+/** What a claim records about a destination that may be the primary of another pair. */
+export type DestinationFacts = Pick<Checkpoint, 'primaryEpoch' | 'isIndirect'>;
 
 /**
  * Checks that replication can continue from the destination's checkpoint.
@@ -51,7 +56,7 @@ export function validateCheckpoint(found: Checkpoint | undefined, local: LocalPo
   refusePromoted(found);
   validateHistory(found, local);
   refuseOtherKind(found, local.source);
-  if (found.index < local.checkpointIndex) {
+  if (found.index < local.checkpointIndex && found.seeding?.succession === undefined) {
     throw checkpointRollbackError(found, local.checkpointIndex);
   }
   const terms = [found.term, local.confirmed.term];
@@ -191,7 +196,9 @@ export function convertCheckpoint(
 export function fullComparisonMark(found: Checkpoint | undefined): SeedingMark {
   const { index = 0, partsDone = 0, seeding = { index } } = found ?? {};
   const isKnown = partsDone === 0 && seeding.index > 0;
+  const succession = found?.seeding?.succession;
   return {
+    ...(succession !== undefined && { succession }),
     index: isKnown ? Math.max(index, seeding.index) : 0,
     term: 0,
     reached: '' as ByteString,

@@ -1,4 +1,5 @@
 import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import type { ByteString } from '../../base/model/bytes.ts';
 import type { Position } from '../../base/model/position.ts';
 import { Condition } from '../../base/util/condition.ts';
 import type { AuditMark, Checkpoint, Opening } from '../../checkpoint/types.ts';
@@ -12,11 +13,13 @@ import type { CommitOptions } from './guarded-commits.ts';
 import { type CommitStats, GuardedCommits } from './guarded-commits.ts';
 import { type ConfirmedState, LeaseRecovery } from './leases/lease-recovery.ts';
 import { LeaseScope } from './leases/lease-scope.ts';
+import { recordSeries } from './leases/lease-series.ts';
 import { TtlRecorder } from './leases/ttl-recorder.ts';
 import { PacedCommits } from './paced-commits.ts';
 import type { DestinationParts } from './parts.ts';
 import { AuthScope } from './planner/auth-scope.ts';
 import { type Batch, isKeysOnly, type Planned } from './planner/batch.ts';
+import type { KeyOp } from './planner/key-op.ts';
 import { renamedAuth } from './planner/renamed-auth.ts';
 import { Repair, type RepairReport, type RepairRequest } from './repair.ts';
 import { type OnNonempty, planClaim } from './seeding/on-nonempty.ts';
@@ -108,7 +111,10 @@ export class DestinationWriter {
       signal: this.#abort.signal,
       onLeaseMissing: ops => this.#recovery.recoverForOps(ops),
       onTooLarge: (checkpoint, key, op) => this.#standalonePut.write(checkpoint, key, op),
-      onWritten: ops => options.leases.noteWritten(ops),
+      onWritten: ops => {
+        options.leases.noteWritten(ops);
+        if (this.#sharesRanges) options.recentDeletes?.noteWritten(ops);
+      },
       onCommitted: (checkpoint, revision) => {
         this.#revision = Math.max(this.#revision, revision);
         this.#compaction.confirmed(checkpoint.revision, revision);
@@ -190,6 +196,12 @@ export class DestinationWriter {
       planClaim(found, this.#options, options),
     );
     leases.setScope(new LeaseScope(filter, claimed));
+    if (this.#sharesRanges) {
+      await this.#options.recentDeletes?.load();
+      recordSeries(leases, claimed.leaseSeries ?? [], series =>
+        this.#setField('leaseSeries', series),
+      );
+    }
     if (auth !== undefined) {
       auth.scope = new AuthScope(filter, claimed.followsFailback === true);
       auth.servesOtherPairs = () => servesOtherPairs(this.#options.client, filter, claimed);
@@ -311,8 +323,7 @@ export class DestinationWriter {
    * etcd-syncers.
    */
   setUpstream(clusterIds: readonly bigint[]): void {
-    this.#commits.setField('upstream', clusterIds);
-    if (this.#sender.refreshInMs === 0) this.#wake?.();
+    this.#setField('upstream', clusterIds);
   }
 
   /**
@@ -320,14 +331,27 @@ export class DestinationWriter {
    * none, as for a snapshot file.
    */
   setLearnerId(learnerId: bigint | undefined): void {
-    this.#commits.setField('learnerId', learnerId);
-    if (this.#sender.refreshInMs === 0) this.#wake?.();
+    this.#setField('learnerId', learnerId);
   }
 
   /** Records in the checkpoint why the destination may differ from the source, or that it no longer does. */
   setDoubt(doubt: string | undefined): void {
-    this.#commits.setField('doubt', doubt);
-    if (this.#sender.refreshInMs === 0) this.#wake?.();
+    this.#setField('doubt', doubt);
+  }
+
+  /** See `Checkpoint.hasOtherWriters`. */
+  noteOtherWriter(): void {
+    this.#setField('hasOtherWriters', true);
+  }
+
+  /** Writes a key below the checkpoint. Returns false instead unless the destination is a whole copy. */
+  async writeOwnKey(key: ByteString, op: KeyOp): Promise<boolean> {
+    return await this.#exclusively('at-end', async () => {
+      const { checkpoint } = this;
+      if (checkpoint === undefined || checkpoint.opening || !this.consistent) return false;
+      await this.#commits.commit(checkpoint, new Map([[key, op]]));
+      return true;
+    });
   }
 
   setAudited(mark: AuditMark): void {
@@ -406,6 +430,16 @@ export class DestinationWriter {
     this.#idleOrEnded.notify();
     for (const job of this.#jobs) job.reject(this.#abort.signal.reason);
   }
+
+  /** True if other clients may write within the replicated ranges. */
+  get #sharesRanges(): boolean {
+    return this.#options.filter.sharesKeys || this.checkpoint?.keepsForeign === true;
+  }
+
+  readonly #setField: GuardedCommits['setField'] = (name, value) => {
+    this.#commits.setField(name, value);
+    if (this.#sender.refreshInMs === 0) this.#wake?.();
+  };
 
   async #sendAll(): Promise<void> {
     while (!this.#abort.signal.aborted) {

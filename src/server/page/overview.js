@@ -27,6 +27,12 @@ export function renderOverview({ overview, restarts = [], tasks = [] }) {
   if (overview === undefined) return;
   byId('restarts-panel').hidden = restarts.length === 0;
   setChildren('restarts', restarts.map(restartItem));
+  const { copiers = [] } = overview;
+  byId('copiers-panel').hidden = copiers.length === 0;
+  setChildren(
+    'copiers',
+    copiers.map(text => node('li', '', text)),
+  );
   const conditions = overview.conditions.filter(({ in_verdict }) => !in_verdict);
   byId('conditions-panel').hidden = conditions.length === 0;
   setChildren('conditions', conditions.map(conditionItem));

@@ -11,6 +11,7 @@ import {
   LEASE_LIMIT_SECONDS,
 } from '../../config/options/promotion.ts';
 import type { Restart, TokenStatus } from '../restarts/types.ts';
+import type { CopierStatus } from '../status/fields/copier-status.ts';
 
 /*
  * The request and status of a promotion, which ends replication and makes the destination writable.
@@ -323,6 +324,8 @@ export interface PromotionStatus extends PromotionVerdict, LeaseReport {
   readonly restarts?: readonly Restart[] | undefined;
   /** Where --lease-grace does not fit the known leases. */
   readonly grace_warnings?: readonly string[] | undefined;
+  /** The other etcd-syncers that write to the primary. */
+  readonly copiers?: readonly CopierStatus[] | undefined;
   readonly error?: { readonly code: string; readonly message: string } | undefined;
 }
 

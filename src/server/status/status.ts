@@ -8,6 +8,7 @@ import type { Restart, TokenStatus } from '../restarts/types.ts';
 import type { Verdict } from './fields/assessment.ts';
 import type { AuditStatus, SelfCheckStatus } from './fields/audit-status.ts';
 import type { WriteHoldStatus } from './fields/cleanup-status.ts';
+import type { CopierStatus } from './fields/copier-status.ts';
 import type { FailoverStatus } from './fields/failover-status.ts';
 import type { HaStatus } from './fields/ha-status.ts';
 import type { MemberLists } from './fields/member-list.ts';
@@ -215,6 +216,10 @@ export interface Status extends SourceSections {
   readonly rehearsal?: RehearsalStatus | undefined;
   /** Absent if the pair has none, during an operation, and until it has been read. */
   readonly primary_record?: PrimaryStatus | undefined;
+  /** The other etcd-syncers that write to the primary. Absent if there are none. */
+  readonly copiers?: readonly CopierStatus[] | undefined;
+  /** For a copier: the cluster that has replaced its destination as the primary of the other pair. */
+  readonly destination_replaced_by?: string | undefined;
   readonly undo?: UndoStatus | undefined;
   /** Replica mode: how the clusters contradict this instance's record of a rehearsal or promotion. */
   readonly outdated?: string | undefined;

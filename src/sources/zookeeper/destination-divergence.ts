@@ -1,4 +1,5 @@
 import type { ByteString } from '../../base/model/bytes.ts';
+import { isDubboDirectory } from '../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import { retry } from '../../base/util/retry.ts';
 import type { Checkpoint } from '../../checkpoint/types.ts';
@@ -24,9 +25,11 @@ export async function findDestinationDivergence(
   context: Context,
   snapshot: KeySnapshot,
   tree: DataTree,
-  { index, keepsForeign = false }: Checkpoint,
+  { index, keepsForeign, hasOtherWriters, seeding }: Checkpoint,
   signal: AbortSignal,
 ): Promise<string | undefined> {
+  // A destination that has failed over may lack any write.
+  if (seeding?.succession !== undefined) return undefined;
   const { config, logger } = context;
   const client = await destinationCluster(context).connect();
   const filter = keyFilterOf(config);
@@ -49,8 +52,9 @@ export async function findDestinationDivergence(
         if (node !== undefined) presentSlots.add(node.slot);
         // With `keepsForeign` the destination also has keys from other writers, so only missing
         // keys are evidence.
-        if (lease !== 0n || keepsForeign) continue;
+        if (lease !== 0n || keepsForeign || (hasOtherWriters && node === undefined)) continue;
         survivors.count(node, index);
+        if (isDubboDirectory(key, value)) continue;
         const isConsistent =
           node === undefined
             ? isAccountedFor(path, tree, index)

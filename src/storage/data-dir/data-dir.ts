@@ -69,6 +69,8 @@ const NAMES = {
   clients: 'clients.json',
   tokenIssuers: 'token-issuers.json',
   strayPut: 'stray-put.json',
+  recentDeletes: 'recent-deletes.json',
+  copiers: 'copiers.json',
   promotedWrites: 'promoted-writes.json',
 } as const;
 
@@ -345,7 +347,16 @@ export class DataDir {
   }
 
   /** An observation that replication does not depend on: see evidence-file.ts. */
-  evidence(name: 'lastCheck' | 'strayPut' | 'promotedWrites' | 'clients' | 'tokenIssuers'): string {
+  evidence(
+    name:
+      | 'lastCheck'
+      | 'strayPut'
+      | 'promotedWrites'
+      | 'clients'
+      | 'tokenIssuers'
+      | 'recentDeletes'
+      | 'copiers',
+  ): string {
     return this.#pathOf(name);
   }
 

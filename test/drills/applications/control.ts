@@ -1,4 +1,4 @@
-import { Resources } from '../control-plane/resources.ts';
+import { Resources } from '../../kit/resources.ts';
 import { isProviderAt } from './registry.ts';
 import { type Outcome, Run, type Setting } from './run.ts';
 

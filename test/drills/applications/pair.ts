@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Resources } from '../../kit/resources.ts';
 import type { SiteName } from '../../kit/sites/addresses.ts';
 import { until } from '../../kit/until.ts';
-import { Resources } from '../control-plane/resources.ts';
 import { type Deployed, isNearby, type Recovery } from './fleet.ts';
 import { Operator } from './operator.ts';
 import { PutWatch } from './put-watch.ts';

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Resources } from '../../kit/resources.ts';
 import { SITE_NAMES, type SiteName } from '../../kit/sites/addresses.ts';
-import type { Resources } from '../control-plane/resources.ts';
 import type { DrillOptions } from '../findings.ts';
 import { Cities } from './cities.ts';
 import { type Deployed, Fleet, type Recovery } from './fleet.ts';

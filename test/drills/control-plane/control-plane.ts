@@ -1,6 +1,7 @@
 import { CertificateFolder } from '../../kit/certs.ts';
 import { createEtcdPki } from '../../kit/etcd-pki.ts';
 import { FaultLink } from '../../kit/fault-link.ts';
+import type { Resources } from '../../kit/resources.ts';
 import type { DrillOptions } from '../findings.ts';
 import { ApiServer } from './api-server.ts';
 import { mustConverge } from './compare.ts';
@@ -8,7 +9,6 @@ import { ControllerManager } from './controller-manager.ts';
 import { EtcdSites, httpsUrl } from './etcd-sites.ts';
 import { InformerClient } from './informer-client.ts';
 import { createClusterPki, writeKubeconfig } from './pki.ts';
-import type { Resources } from './resources.ts';
 import { createWorkload, NAMESPACE, scale, unreconciled } from './workload.ts';
 
 /** The Deployment's replica count when a scenario begins. */

@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { findProgram } from '../../kit/find-program.ts';
+import { Resources } from '../../kit/resources.ts';
 import type { Drill } from '../findings.ts';
 import { missingKubernetesTools } from '../kubernetes-clients.ts';
 import { prefixed, type Results } from './checks.ts';
@@ -11,7 +12,6 @@ import { earlyFailover, lateFailover } from './failover.ts';
 import { buildClient } from './informer-client.ts';
 import { plannedMove } from './planned-move.ts';
 import { rehearsal } from './rehearsal.ts';
-import { Resources } from './resources.ts';
 import { switchover } from './switchover.ts';
 
 interface Scenario {

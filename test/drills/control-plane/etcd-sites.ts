@@ -5,10 +5,10 @@ import { clientFlags, type EtcdPki, memberTls, pairTls } from '../../kit/etcd-pk
 import { FaultLink } from '../../kit/fault-link.ts';
 import { outputOf, Program } from '../../kit/program.ts';
 import { ReplicaPair } from '../../kit/replica-pair.ts';
+import type { Resources } from '../../kit/resources.ts';
 import { runCommand } from '../../kit/run-command.ts';
 import { snapshotsSent, switchOver } from '../../kit/switchover.ts';
 import { Daemon } from './daemon.ts';
-import type { Resources } from './resources.ts';
 
 const CATCH_UP_MS = 180_000;
 

@@ -2,11 +2,11 @@ import type { EtcdBinaries } from '../../kit/binaries-types.ts';
 import { CertificateFolder } from '../../kit/certs.ts';
 import { clientFlags, type Identity } from '../../kit/etcd-pki.ts';
 import { GatewayProcess } from '../../kit/gateway.ts';
+import type { Resources } from '../../kit/resources.ts';
 import type { Host } from '../../kit/sites/host.ts';
 import { SitePair } from '../../kit/sites/site-pair.ts';
 import { ApiServer, apiServerFlags } from '../control-plane/api-server.ts';
 import { createClusterPki } from '../control-plane/pki.ts';
-import type { Resources } from '../control-plane/resources.ts';
 import { HAPROXY_PORT, HaProxy, HEALTH_PORT, haproxyConfig } from './haproxy.ts';
 import { KUBE_APISERVER, Observer, startOn } from './programs.ts';
 

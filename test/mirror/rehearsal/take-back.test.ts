@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { decodeCheckpoint, encodeCheckpoint } from '../../../src/checkpoint/checkpoint.ts';
 import type { Checkpoint, Opening } from '../../../src/checkpoint/types.ts';
 import { verifiedRevision, withoutPromotion } from '../../../src/mirror/rehearsal/take-back.ts';
-import { withUndo } from '../../../src/mirror/writer/seeding/seeding-base.ts';
+import { withCause } from '../../../src/mirror/writer/seeding/seeding-base.ts';
 import { fullComparisonMark } from '../../../src/mirror/writer/validate-checkpoint.ts';
 
 const checkpoint: Checkpoint = {
@@ -21,8 +21,8 @@ test('the audited revision limits only a comparison at the same position', () =>
   const stored = encodeCheckpoint(withoutPromotion(checkpoint, verifiedRevision(found)));
   const { seeding } = decodeCheckpoint(stored);
   const mark = fullComparisonMark(checkpoint);
-  expect(withUndo(mark, seeding)).toEqual({ ...mark, undo: true, since: 9 });
-  expect(withUndo({ ...mark, index: 21 }, seeding)).toEqual({ ...mark, index: 21, undo: true });
+  expect(withCause(mark, seeding)).toEqual({ ...mark, undo: true, since: 9 });
+  expect(withCause({ ...mark, index: 21 }, seeding)).toEqual({ ...mark, index: 21, undo: true });
 });
 
 test.each<[string, Partial<Checkpoint>, Partial<typeof found>]>([

@@ -149,6 +149,15 @@ export const DESTINATION_ERRORS = {
       'the command exits with code 3. `run --after-promote` stays up and watches the old primary',
     appliesTo: APPLIES.always,
   },
+  DEST_NOT_PRIMARY: {
+    what: 'This etcd-syncer writes to a cluster that has its own standby, and the other cluster has become the primary. Its clients do not get the replicated keys, and leased keys expire there.',
+    why: "--dest-endpoints names that cluster's members, or a gateway that has not seen the failover.",
+    action:
+      'Set --dest-endpoints to a gateway that serves the new primary, and restart etcd-syncer. It compares its keys there, and continues. If a copier at the other site has taken over, disable this one instead.',
+    effect: 'stops',
+    exception: 'Until a failback has made that cluster a standby, it is only reported.',
+    appliesTo: APPLIES.mirror,
+  },
   FAILBACK_UNSAVED_WRITES: {
     what: 'A client wrote to the old primary after `failback` had saved its data, or to the standby after `promote --undo` had, so etcd-syncer does not overwrite it.',
     why: 'A client still uses the cluster that is to be overwritten. The message names a key that it wrote.',

@@ -91,6 +91,8 @@ export class LeaseKeeper {
   #shared: { readonly scope: LeaseScope; readonly leases: SharedLeases } | undefined;
   /** The shortest TTL in seconds since the set of leases was last empty. */
   #shortestTtl = Number.POSITIVE_INFINITY;
+  /** Called with each lease that is tracked from then on, before any key is bound to it. */
+  onTracked: ((id: bigint) => void) | undefined;
 
   constructor(
     client: EtcdClient,
@@ -119,6 +121,10 @@ export class LeaseKeeper {
         if (isStalled) this.#verifier.add(id);
       },
     });
+  }
+
+  get ids(): Iterable<bigint> {
+    return this.#ttls.keys();
   }
 
   get size(): number {
@@ -365,6 +371,7 @@ export class LeaseKeeper {
   }
 
   #setTtl(id: bigint, ttl: number): void {
+    this.onTracked?.(id);
     this.#ttls.set(id, ttl);
     this.#shortestTtl = Math.min(this.#shortestTtl, ttl);
   }

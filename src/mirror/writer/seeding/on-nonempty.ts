@@ -2,6 +2,7 @@ import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { KeyFilter } from '../../../base/model/key-filter.ts';
 import { checkpointKey, filterHash, readCheckpoints } from '../../../checkpoint/checkpoint.ts';
+import { commonPrefixOf } from '../../../checkpoint/scope.ts';
 import type { Checkpoint, SeedingMark } from '../../../checkpoint/types.ts';
 import type { EtcdClient } from '../../../etcd/client/etcd-client.ts';
 import { targetPages } from '../../../etcd/paging/key-pages.ts';
@@ -61,6 +62,7 @@ export async function planClaim(
   }
   return {
     filter: filterHash(filter),
+    prefix: commonPrefixOf(filter),
     skipsAuth: !replicatesAuth || (lacksAuth && isSourceGone),
     keepsForeign: onNonempty === 'merge' || keepsForeign(found, mode),
     followsFailback: found?.followsFailback === true || found?.savedRevision !== undefined,
@@ -70,7 +72,7 @@ export async function planClaim(
 }
 
 /** Returns true if the destination was written with different prefixes. */
-function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter): boolean {
+export function hasOtherFilter(found: Checkpoint | undefined, filter: KeyFilter): boolean {
   return found?.filter !== undefined && found.filter !== filterHash(filter);
 }
 

@@ -65,11 +65,11 @@ export function chooseBase(
   return { mark: start('destination'), before: undefined, authBefore };
 }
 
-/** Carries over what an undo has recorded. `since` says nothing about another position's keys. */
-export function withUndo(mark: SeedingMark, interrupted: SeedingMark | undefined): SeedingMark {
-  if (!interrupted?.undo) return mark;
-  const since = interrupted.index === mark.index ? interrupted.since : undefined;
-  return { ...mark, undo: true, since };
+/** Carries over what an undo or a succession has recorded. `since` says nothing about another position's keys. */
+export function withCause(mark: SeedingMark, interrupted: SeedingMark | undefined): SeedingMark {
+  const { undo, succession, index, since } = interrupted ?? {};
+  if (succession !== undefined) return { ...mark, succession };
+  return undo ? { ...mark, undo, since: index === mark.index ? since : undefined } : mark;
 }
 
 /** Returns true if a lease that has keys in the state is missing at the destination. */

@@ -1,6 +1,7 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import type { ByteString } from '../../../base/model/bytes.ts';
 import type { AuthState } from '../../../base/model/changes.ts';
+import { isDubboDirectory } from '../../../base/model/dubbo.ts';
 import type { Position } from '../../../base/model/position.ts';
 import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
@@ -12,6 +13,7 @@ import type { KeyContent, KeyPage } from '../../../etcd/paging/page-cursor.ts';
 import type { GuardedCommits } from '../guarded-commits.ts';
 import { type ConfirmedState, leasedKeys, leaseIdsOf } from '../leases/lease-recovery.ts';
 import { LeaseScope } from '../leases/lease-scope.ts';
+import { isInSeries } from '../leases/lease-series.ts';
 import { leaseGroups, recreateLeases } from '../leases/recreate.ts';
 import { isSessionLease, type Ownership, ownershipOf } from '../ownership.ts';
 import type { DestinationParts } from '../parts.ts';
@@ -25,7 +27,7 @@ import { PipelinedBatches } from './pipelined-batches.ts';
 import { revisionsAfterState } from './recent-writes.ts';
 import { RowFill, type Rows } from './row-fill.ts';
 import { seedAuth } from './seed-auth.ts';
-import { chooseBase, NO_KEY, withUndo } from './seeding-base.ts';
+import { chooseBase, NO_KEY, withCause } from './seeding-base.ts';
 import { UnsavedWrites, unsavedWriteError } from './unsaved-writes.ts';
 
 const GRANTS_AT_ONCE = 1_000;
@@ -152,7 +154,7 @@ export class Seeding {
     const checkpointState = this.#target.before();
     const { former, owned } = this.#target;
     this.#replicatedState =
-      checkpointState ?? former ?? (this.#hasNoPosition ? undefined : owned?.());
+      checkpointState ?? former ?? (this.#hasWrittenThisHistory ? owned?.() : undefined);
     const existingLeases = await this.#listDestinationLeases();
     const interrupted = commits.checkpoint?.seeding;
     const { mark, before, authBefore } = chooseBase(
@@ -161,7 +163,7 @@ export class Seeding {
       checkpointState,
       existingLeases,
     );
-    this.#mark = withUndo(mark, interrupted);
+    this.#mark = withCause(mark, interrupted);
     this.#destinationState = before;
     this.#authBefore = authBefore && renamedAuth(authBefore, filter);
     const { base, reached } = mark;
@@ -209,12 +211,18 @@ export class Seeding {
     return (this.#options.commits.checkpoint?.index ?? 0) === 0;
   }
 
+  /** A destination that has failed over has the pair's data, even if it has no position. */
+  get #hasWrittenThisHistory(): boolean {
+    const succession = this.#options.commits.checkpoint?.seeding?.succession;
+    return !this.#hasNoPosition || succession !== undefined;
+  }
+
   /**
    * True if this pair has written to the destination before, even if a `resync` has since reset the
    * position.
    */
   get #hasWritten(): boolean {
-    return !this.#hasNoPosition || this.#options.commits.checkpoint?.history !== undefined;
+    return this.#hasWrittenThisHistory || this.#options.commits.checkpoint?.history !== undefined;
   }
 
   async #grantLeases(existingLeases: ReadonlySet<bigint>): Promise<void> {
@@ -334,18 +342,40 @@ export class Seeding {
     return seeding.index < this.#target.position.index ? seeding.index : undefined;
   }
 
-  #mayDelete(key: ByteString, { lease, revision = 0 }: KeyContent): boolean {
-    if (this.#destinationState !== undefined || this.#ownership.keys) return true;
-    if (this.#recentRevisions.has(revision)) return true;
-    if (isSessionLease(lease, this.#destination.filter, this.#target.state)) return true;
-    const sourceKey = this.#destination.filter.unmap(key);
+  #mayDelete(key: ByteString, content: KeyContent): boolean {
+    const { filter, recentDeletes } = this.#destination;
+    const { lease, revision = 0 } = content;
+    if (this.#destinationState !== undefined || this.#ownsUnknown(key, content)) return true;
+    if (this.#recentRevisions.has(revision) || this.#isInOwnSeries(lease)) return true;
+    if (isSessionLease(lease, filter, this.#target.state)) return true;
+    if (revision < (this.#mark.succession ?? 0) && recentDeletes?.has(key)) return true;
+    const sourceKey = filter.unmap(key);
     if (this.#target.deleted?.has(sourceKey) === true) return true;
     return this.#replicatedState?.getKey(sourceKey) !== undefined;
+  }
+
+  /**
+   * True if a key counts as this pair's without evidence. No operator has asked for the comparison after
+   * a succession, so in a service registry that spares whatever a client may have written.
+   */
+  #ownsUnknown(key: ByteString, { value, revision = 0 }: KeyContent): boolean {
+    const { succession } = this.#mark;
+    if (!this.#ownership.keys) return false;
+    if (succession === undefined || !this.#destination.filter.sharesKeys) return true;
+    const { hasOtherWriters } = this.#options.commits.checkpoint ?? {};
+    return !hasOtherWriters && revision < succession && !isDubboDirectory(key, value);
+  }
+
+  /** After a failback, an etcd cluster's own clients may hold leases of the same series. */
+  #isInOwnSeries(lease: bigint): boolean {
+    const isUnique = this.#destination.filter.sharesKeys || this.#mark.succession !== undefined;
+    return isUnique && isInSeries(lease, this.#options.commits.checkpoint?.leaseSeries);
   }
 
   /** Returns true if the operation's key is bound to a lease of another client. */
   #isForeign({ expectedLease = 0n }: KeyOp): boolean {
     if (expectedLease === 0n || this.#recentLeases.has(expectedLease)) return false;
+    if (this.#isInOwnSeries(expectedLease)) return false;
     return ![this.#target.state, this.#replicatedState, this.#destinationState].some(
       state => state?.getLease(expectedLease) !== undefined,
     );
@@ -510,7 +540,7 @@ export class Seeding {
     using task = startTask('recreating leases', 'leases', this.#changedLeases.size);
     // A restart must compare all keys, to find those that were left unbound.
     const mark: SeedingMark = { ...position, reached: NO_KEY, base: 'destination' };
-    const checkpoint = this.#checkpoint(this.#mark.undo ? { ...mark, undo: true } : mark);
+    const checkpoint = this.#checkpoint(withCause(mark, { ...this.#mark, since: undefined }));
     for (const ids of leaseGroups([...this.#changedLeases])) {
       for (const ops of leasedKeys(ids, state, filter, limits)) {
         const unbound = new Map([...ops].map(([key, op]) => [key, { ...op, lease: 0n }]));

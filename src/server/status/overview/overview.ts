@@ -1,6 +1,7 @@
 import type { Configuration } from '../../../base/model/configuration.ts';
 import { formatEntries, formatSeconds, formatTime } from '../../../base/util/units.ts';
 import { outcomeOf } from '../../promotion/outcome.ts';
+import { describeCopier } from '../fields/copier-status.ts';
 import { findOldSourceProblem } from '../fields/old-source-status.ts';
 import { configurationIn, hasLostSource, isBacklogKnown, isLagKnown } from '../figures.ts';
 import { fallbackPaths } from '../paths.ts';
@@ -43,6 +44,7 @@ export function overviewOf(status: Status, nowMs: number, reportedAt?: string): 
     activity: describeActivity(status),
     verdict: describeVerdict(status),
     conditions: describeConditions(status),
+    ...(status.copiers && { copiers: describeCopiers(status) }),
   };
 }
 
@@ -249,4 +251,12 @@ function describeFlow(status: Status, situation: Situation): [LinkOverview['stat
 
 function sentences(...parts: readonly (string | false | undefined)[]): string {
   return parts.filter(Boolean).join(' ');
+}
+
+function describeCopiers(status: Status): readonly string[] {
+  const occasions = { promoted: 'promotion', rehearsing: 'rehearsal' } as const;
+  const situation = situationOf(status);
+  const occasion =
+    situation === 'promoted' || situation === 'rehearsing' ? occasions[situation] : 'standby';
+  return (status.copiers ?? []).map(copier => describeCopier(copier, occasion));
 }

@@ -34,6 +34,8 @@ export interface Overview {
   /** `verdict`, whose advice also says how to look its code up. */
   readonly verdict?: Verdict | undefined;
   readonly conditions: readonly ConditionOverview[];
+  /** Names each copier, and says what will happen to it. */
+  readonly copiers?: readonly string[] | undefined;
 }
 
 export interface ConditionOverview {

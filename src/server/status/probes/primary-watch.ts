@@ -12,6 +12,7 @@ import {
 import { raiseHighestEpoch, readHighestEpoch } from '../../../clusters/primary/highest-epoch.ts';
 import type { OpenDestination, PairAccess } from '../../../clusters/primary/pair-access.ts';
 import { PairPoller } from '../../../clusters/primary/pair-poller.ts';
+import type { PrimaryRecord } from '../../../clusters/primary/record.ts';
 import {
   findProblem,
   hasLost,
@@ -25,6 +26,7 @@ import type { Mode } from '../../mode.ts';
 import type { PrimaryStatus } from '../fields/primary-status.ts';
 import { situationOf } from '../situation.ts';
 import type { Status } from '../status.ts';
+import { CopierWatch } from './copier-watch.ts';
 
 const POLL_MS = 3_000;
 
@@ -37,6 +39,7 @@ interface Service {
 
 /** Reads the primary record for /status, and writes one that an earlier release has left unwritten. */
 export class PrimaryWatch {
+  readonly copiers: CopierWatch;
   readonly #context: Context;
   readonly #poller: PairPoller;
   readonly #service: Service;
@@ -50,14 +53,30 @@ export class PrimaryWatch {
     this.#context = context;
     this.#poller = new PairPoller(context, 'check the primary record', service.openDestination);
     this.#service = service;
+    this.copiers = new CopierWatch(context);
   }
 
   statusIn(status: Status): PrimaryStatus | undefined {
     return stageOf(status) === this.#stage ? this.#status : undefined;
   }
 
-  start(): AsyncDisposable {
-    return this.#poller.start(signal => this.#poll(signal), POLL_MS);
+  async start(): Promise<AsyncDisposable> {
+    await this.copiers.load();
+    return this.#poller.start(async signal => {
+      await this.#poll(signal);
+      await this.#pollCopiers(signal);
+    }, POLL_MS);
+  }
+
+  /** A passive instance needs them too, for a failover after a takeover. */
+  async #pollCopiers(signal: AbortSignal): Promise<void> {
+    const status = this.#service.status();
+    const primary = situationOf(status) === 'passive' ? 'source' : primaryIn(status);
+    if (primary === undefined || stageOf(status) !== this.#stage) return;
+    const config = await this.#service.currentConfig();
+    const ids = [await config.dataDir.clusterId(), idOf(status.destination.cluster_id)];
+    const pair = ids.filter(id => id !== undefined);
+    await this.copiers.update(this.#poller.access(config), primary, pair, signal);
   }
 
   async #poll(signal: AbortSignal): Promise<void> {
@@ -107,6 +126,9 @@ export class PrimaryWatch {
     }
     this.#publish(decision, findProblem(pair, decision, { ...facts, highestEpoch }, isLost));
     await raiseHighestEpoch(this.#context, this.#status?.epoch ?? 0);
+    const hasReturned = facts.primary === 'destination' && pair.source.term !== undefined;
+    if (hasReturned && record && primary === 'destination' && !knowsOf(pair.source, record))
+      await this.copiers.announce(access, config, record, signal);
   }
 
   #enter(stage: string): void {
@@ -165,6 +187,10 @@ export class PrimaryWatch {
     };
     this.#status = (record ?? problem) ? { ...named, open, conflict, problem } : undefined;
   }
+}
+
+function knowsOf({ records }: ClusterView, { epoch }: PrimaryRecord): boolean {
+  return records.some(record => record.epoch === epoch);
 }
 
 function stageOf(status: Status): string {

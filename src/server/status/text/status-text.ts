@@ -88,6 +88,7 @@ function mainRows(status: Status): readonly Row[] {
     ...(status.grace_warnings ?? []).map((text): Row => ['warning', text]),
     ['rehearsal', status.rehearsal && describeRehearsal(status.rehearsal)],
     ['record', status.primary_record && describePrimary(status.primary_record)],
+    ...(status.overview?.copiers ?? []).map((text): Row => ['copier', text]),
     ['switchover', status.switchover && describeSwitchovers(status.switchover)],
     ['log', status.log_full === true ? `FULL at ${formatBytes(status.log_bytes)}` : undefined],
     ['history', status.history && describeHistory(status.history)],

@@ -18,6 +18,7 @@ import {
   RELEASE_HOLD,
   REMOVE_LEFTOVERS,
 } from '../fields/cleanup-status.ts';
+import { describeDemotion } from '../fields/copier-status.ts';
 import { describeNameProblem } from '../fields/dns-status.ts';
 import { standbyMemberName } from '../fields/member-list.ts';
 import {
@@ -157,7 +158,9 @@ function checkDestination(status: Status, nowMs: number): ReturnType<Check> {
   const absent = replica?.members.find(({ state }) => state !== 'following');
   const others = [...KEY_PROBLEMS, ...FORWARDING_PROBLEMS, absent && 'STANDBY_NOT_APPLYING'];
   const rollback = recentRollback(status.switchover, nowMs);
+  const { destination_replaced_by: successor } = status;
   const faults = [
+    successor !== undefined && coded(status, 'DEST_NOT_PRIMARY', describeDemotion(successor)),
     destination.blocked && unmet('the standby is not accepting writes'),
     replica === undefined &&
       !destination.consistent &&

@@ -1,5 +1,6 @@
 import { SyncerError } from '../../../base/errors/errors.ts';
 import { type ByteString, EMPTY_BYTES, fromByteString } from '../../../base/model/bytes.ts';
+import { isDubboDirectory, isEquivalent } from '../../../base/model/dubbo.ts';
 import { startTask } from '../../../base/tasks.ts';
 import { inParallel } from '../../../base/util/in-parallel.ts';
 import { pause } from '../../../base/util/pause.ts';
@@ -299,7 +300,7 @@ export class EnsembleCheck {
           isSame(nodeBefore, nodeAfter) ||
           (actual !== undefined && actual.revision === previousRevisions.get(key));
         if (!isDestinationCaughtUp) this.#unsettled.add(differences);
-        else if (isStable) await this.#recordDifferences(differences, nodeBefore, actual);
+        else if (isStable) await this.#recordDifferences(key, differences, nodeBefore, actual);
         else changing.set(key, actual?.revision ?? 0);
       }
       previousRevisions = changing;
@@ -366,7 +367,7 @@ export class EnsembleCheck {
     // of a TTL node, for which no lease is expected.
     const hasExpectedLease = [expected.lease, leaseOf(node.owner)].includes(destination.lease);
     const isEqual =
-      expected.content === NOT_COMPARED || Buffer.compare(node.data, destination.value) === 0;
+      expected.content === NOT_COMPARED || isEquivalent(key, node.data, destination.value);
     return [
       ...(hasExpectedLease ? [] : [bindingDifference(row)]),
       ...(isEqual ? [] : [valueDifference(key, node.data, destination.value)]),
@@ -378,13 +379,17 @@ export class EnsembleCheck {
    * its own lease is kept.
    */
   async #recordDifferences(
+    key: ByteString,
     differences: readonly Difference[],
     node: ClientNode | undefined,
     actual: ActualKey | undefined,
   ): Promise<void> {
     const hasUnknownLease =
       actual !== undefined && actual.lease !== 0n && !this.#sessionLeases.has(actual.lease);
-    const isReplicated = hasUnknownLease ? await this.#wasWrittenByReplication(actual) : true;
+    const isDirectory =
+      node === undefined && actual?.lease === 0n && isDubboDirectory(key, actual.value);
+    const isReplicated =
+      hasUnknownLease || isDirectory ? await this.#wasWrittenByReplication(actual) : true;
     if (isReplicated === undefined) this.#undecidedKeys += 1;
     else if (!isReplicated || (node === undefined && actual?.lease === 0n && this.#keepsForeign)) {
       this.#foreignKeys += 1;

@@ -1,0 +1,133 @@
+import { existsSync } from 'node:fs';
+import { SyncerError } from '../base/errors/errors.ts';
+import { type ByteString, prefixEnd, utf8ToByteString } from '../base/model/bytes.ts';
+import type { StateReader } from '../base/model/changes.ts';
+import type { KeyFilter } from '../base/model/key-filter.ts';
+import { inParallel } from '../base/util/in-parallel.ts';
+import { replaceCheckpoints } from '../checkpoint/checkpoint.ts';
+import type { Checkpoint } from '../checkpoint/types.ts';
+import { destinationCluster } from '../clusters/cluster.ts';
+import { primaryKey } from '../clusters/primary/record.ts';
+import type { Context } from '../config/context.ts';
+import { keyFilterOf } from '../config/key-filter.ts';
+import type { EtcdClient } from '../etcd/client/etcd-client.ts';
+import { targetPages } from '../etcd/paging/key-pages.ts';
+import type { KeyContent } from '../etcd/paging/page-cursor.ts';
+import { Writer } from '../etcd/wire/cursor.ts';
+import { writeDeleteOp, writeModCompare } from '../etcd/wire/txn-encode.ts';
+import { State } from '../storage/state/state.ts';
+import { type CheckpointAccess, writerOf } from './audit/marks.ts';
+import { findInstance } from './promote/standby-only/find-instance.ts';
+import { readRecord } from './promote/standby-only/record.ts';
+import { isInSeries } from './writer/leases/lease-series.ts';
+import { fullComparisonMark, refusePromoted } from './writer/validate-checkpoint.ts';
+
+/* Abandons a migration from ZooKeeper: removes from etcd what this pair has written, and nothing else. */
+
+const DELETES_IN_FLIGHT = 64;
+const ONE_KEY = '' as ByteString;
+
+export interface CopyCounts {
+  readonly own: number;
+  /** The keys in the replicated ranges that other clients have written. */
+  readonly others: number;
+}
+
+type OwnKey = readonly [key: ByteString, revision: number];
+
+/**
+ * The caller holds the data directory's lock. If this is interrupted, it can be repeated, and a start
+ * of the service restores the keys instead.
+ *
+ * @param approve rejects to change nothing
+ */
+export async function deleteCopy(
+  context: Context,
+  approve: (counts: CopyCounts) => Promise<void>,
+  signal: AbortSignal,
+): Promise<CopyCounts> {
+  const { config, logger } = context;
+  const { dataDir } = config;
+  const sourceId = await dataDir.clusterId();
+  if (sourceId === undefined || !existsSync(dataDir.state)) {
+    const text = `${dataDir} has no record of what was replicated: run the service until it has caught up, stop it, and repeat this command`;
+    throw new SyncerError('DATA_DIR', text);
+  }
+  using client = await destinationCluster(context).connect();
+  const prefix = utf8ToByteString(config.checkpointPrefix);
+  const stored = await readRecord(client, prefix, sourceId);
+  const { key, version, checkpoint } = stored;
+  if (checkpoint === undefined) {
+    const text = `the destination has no checkpoint of this source: check --dest-endpoints. If it has failed over, run the service until it has caught up, stop it, and repeat this command`;
+    throw new SyncerError('DEST_CHECKPOINT_LOST', text);
+  }
+  refusePromoted(checkpoint);
+  const instance = await findInstance(stored, { client, prefix, logger, signal });
+  if (instance !== undefined) throw stillRunning(`instance ${instance}`);
+
+  const state = await State.open(dataDir.state, sourceId);
+  const access = { client, checkpointKey: key };
+  const { keys, others } = await findOwnKeys(
+    access,
+    keyFilterOf(config),
+    checkpoint,
+    state,
+  ).finally(() => state.close());
+  await approve({ own: keys.length, others });
+
+  const marked = { ...checkpoint, seeding: fullComparisonMark(checkpoint) };
+  if (!(await replaceCheckpoints(client, [{ key, version, checkpoint: marked }])))
+    throw stillRunning('another instance');
+  let own = 0;
+  await inParallel(keys, DELETES_IN_FLIGHT, async each => {
+    signal.throwIfAborted();
+    if (await deleteUnlessChanged(client, each)) own += 1;
+  });
+  const below = `${key}/` as ByteString;
+  const roles = { primary: sourceId, standby: client.clusterId ?? 0n };
+  const txn = new Writer();
+  writeDeleteOp(txn, key, ONE_KEY);
+  writeDeleteOp(txn, below, prefixEnd(below) ?? ONE_KEY);
+  writeDeleteOp(txn, primaryKey(config.checkpointPrefix, roles), ONE_KEY);
+  await client.txn(txn.finish());
+  await dataDir.reset(new Date());
+  return { own, others: others + keys.length - own };
+}
+
+async function findOwnKeys(
+  access: CheckpointAccess,
+  filter: KeyFilter,
+  { leaseSeries }: Checkpoint,
+  state: Pick<StateReader, 'getKey'>,
+): Promise<{ readonly keys: readonly OwnKey[]; readonly others: number }> {
+  const isOwn = async (key: ByteString, found: KeyContent): Promise<boolean> => {
+    const record = state.getKey(filter.unmap(key));
+    if (record?.lease === found.lease && Buffer.compare(record.value, found.value) === 0)
+      return true;
+    if (found.lease !== 0n) return isInSeries(found.lease, leaseSeries);
+    // After a crash, the state lacks the last writes.
+    return (await writerOf(access, found.revision ?? 0)) === 'pair';
+  };
+  const keys: OwnKey[] = [];
+  let others = 0;
+  const retry = <T>(_what: string, attempt: () => Promise<T>): Promise<T> => attempt();
+  const { client } = access;
+  for await (const page of targetPages({ client, filter, after: ONE_KEY, keysOnly: false, retry }))
+    for (const [key, found] of page) {
+      if (await isOwn(key, found)) keys.push([key, found.revision ?? 0]);
+      else others += 1;
+    }
+  return { keys, others };
+}
+
+async function deleteUnlessChanged(client: EtcdClient, [key, revision]: OwnKey): Promise<boolean> {
+  const txn = new Writer();
+  writeModCompare(txn, key, revision);
+  writeDeleteOp(txn, key, ONE_KEY);
+  return (await client.txn(txn.finish())).succeeded === true;
+}
+
+function stillRunning(instance: string): SyncerError {
+  const text = `nothing was deleted, because ${instance} is still replicating: stop every instance, and repeat this command`;
+  return new SyncerError('RELEASE_REFUSED', text);
+}

@@ -1,0 +1,128 @@
+import { isDeepStrictEqual } from 'node:util';
+import { errorText } from '../../base/errors/errors.ts';
+import {
+  type ByteString,
+  EMPTY_BYTES,
+  prefixEnd,
+  toByteString,
+  utf8ToByteString,
+} from '../../base/model/bytes.ts';
+import type { StateReader } from '../../base/model/changes.ts';
+import { repeat } from '../../base/util/pause.ts';
+import {
+  checkpointKey,
+  encodeCheckpoint,
+  tryDecodeCheckpoint,
+} from '../../checkpoint/checkpoint.ts';
+import {
+  copiesPrefix,
+  copyKey,
+  LEARNER_SUFFIX,
+  portable,
+  sharedPrefixesOf,
+} from '../../checkpoint/copies.ts';
+import { nestedPrefixOf } from '../../clusters/primary/read.ts';
+import type { Context } from '../../config/context.ts';
+import type { EtcdClient } from '../../etcd/client/etcd-client.ts';
+import { keysUnder } from '../../etcd/client/prefix.ts';
+import type { Phase } from '../../server/status/fields/phase.ts';
+import { deleteOf, type KeyOp } from '../writer/planner/key-op.ts';
+import type { DestinationWriter } from '../writer/writer.ts';
+
+const UPDATE_MS = 500;
+
+type Values = Map<ByteString, Uint8Array>;
+
+interface CopierKeysOptions {
+  readonly client: Pick<EtcdClient, 'range' | 'clusterId'>;
+  readonly writer: Pick<DestinationWriter, 'writeOwnKey'>;
+  readonly state: Pick<StateReader, 'getKey' | 'scanKeys'>;
+  readonly checkpointPrefix: string;
+  readonly checkpointKey: ByteString;
+}
+
+interface WritingPipeline {
+  readonly destination: Pick<CopierKeysOptions, 'client' | 'writer'>;
+  readonly storage: Pick<CopierKeysOptions, 'state'>;
+  readonly source: { readonly identity: { readonly clusterId: bigint } };
+  readonly phase: Phase;
+  readonly isReady: boolean;
+  readonly isFrozen: boolean;
+  readonly endSignal: AbortSignal;
+}
+
+/** Keeps the destination's copies current while a pipeline writes; see checkpoint/copies.ts. Never rejects. */
+export async function copyCopierKeys(
+  { config: { checkpointPrefix, source }, logger }: Context,
+  pipeline: WritingPipeline,
+): Promise<void> {
+  if (source === 'zookeeper') return;
+  const { destination, storage, endSignal } = pipeline;
+  const key = checkpointKey(utf8ToByteString(checkpointPrefix), pipeline.source.identity.clusterId);
+  const { state } = storage;
+  const keys = new CopierKeys({ ...destination, state, checkpointPrefix, checkpointKey: key });
+  const update = async (): Promise<void> => {
+    if (!pipeline.isReady || pipeline.isFrozen || pipeline.phase !== 'replicating') return;
+    // The writer reports the destination's faults.
+    await keys.update().catch((error: unknown) => {
+      logger.debug({ reason: errorText(error) }, "could not copy the copiers' keys");
+    });
+  };
+  await repeat(update, UPDATE_MS, endSignal);
+}
+
+class CopierKeys {
+  readonly #options: CopierKeysOptions;
+  #stored: Values | undefined;
+
+  constructor(options: CopierKeysOptions) {
+    this.#options = options;
+  }
+
+  /** Writes only what has changed, and so nothing while a copier merely advances. */
+  async update(): Promise<void> {
+    const { writer } = this.#options;
+    // The state may be closed while a request is in flight.
+    const wanted = this.#findWanted();
+    this.#stored ??= await this.#readStored();
+    const stored = this.#stored;
+    for (const key of new Set([...wanted.keys(), ...stored.keys()])) {
+      const value = wanted.get(key);
+      if (isDeepStrictEqual(essenceOf(value), essenceOf(stored.get(key)))) continue;
+      const op: KeyOp = value ? { kind: 'put', value, lease: 0n } : deleteOf();
+      if (!(await writer.writeOwnKey(key, op))) return;
+      if (value) stored.set(key, value);
+      else stored.delete(key);
+    }
+  }
+
+  async #readStored(): Promise<Values> {
+    const { client, checkpointKey } = this.#options;
+    const { kvs } = await client.range(keysUnder(copiesPrefix(checkpointKey)));
+    return new Map(kvs.map(kv => [toByteString(kv.key ?? EMPTY_BYTES), kv.value ?? EMPTY_BYTES]));
+  }
+
+  #findWanted(): Values {
+    const { client, state, checkpointPrefix, checkpointKey } = this.#options;
+    const wanted: Values = new Map();
+    for (const root of sharedPrefixesOf(checkpointPrefix))
+      for (const [key, { value }] of [...state.scanKeys(root, prefixEnd(root))]) {
+        const isNamedSo = nestedPrefixOf(key.slice(root.length)) !== undefined;
+        const checkpoint = isNamedSo ? tryDecodeCheckpoint(value) : undefined;
+        // The checkpoint of the destination is this pair's own, from before a failback.
+        if (checkpoint === undefined || checkpoint.clusterId === client.clusterId) continue;
+        const copy = copyKey(checkpointKey, checkpoint.clusterId);
+        const learner = state.getKey((key + LEARNER_SUFFIX) as ByteString)?.value;
+        wanted.set(copy, encodeCheckpoint(portable(checkpoint)));
+        if (learner) wanted.set((copy + LEARNER_SUFFIX) as ByteString, Buffer.from(learner));
+      }
+    return wanted;
+  }
+}
+
+/** A checkpoint counts without its position, once it has one. */
+function essenceOf(value: Uint8Array | undefined): unknown {
+  const checkpoint = value && tryDecodeCheckpoint(value);
+  if (checkpoint === undefined) return value && toByteString(value);
+  return { ...checkpoint, index: checkpoint.index > 0, term: 0, revision: 0, known: undefined };
+}

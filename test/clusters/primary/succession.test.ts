@@ -1,0 +1,131 @@
+import { describe, expect, test } from 'vitest';
+import type { ByteString } from '../../../src/base/model/bytes.ts';
+import { KeyFilter } from '../../../src/base/model/key-filter.ts';
+import type { Checkpoint } from '../../../src/checkpoint/types.ts';
+import type { OtherPairs } from '../../../src/clusters/primary/other-pairs.ts';
+import type { PrimaryRecord } from '../../../src/clusters/primary/record.ts';
+import { findDemotion, findSuccession } from '../../../src/clusters/primary/succession.ts';
+
+const [A, B, OTHER, SOURCE] = [0xan, 0xbn, 0xcn, 0xdn];
+const prefix = '__etcd_syncer__/' as ByteString;
+const bytes = (text: string) => text as ByteString;
+
+function checkpointOf(clusterId: bigint, fields: Partial<Checkpoint> = {}): Checkpoint {
+  return { clusterId, index: 5, term: 1, revision: 5, writer: 'w', partsDone: 0, ...fields };
+}
+
+function record(primary: bigint, standby: bigint, fields: Partial<PrimaryRecord> = {}) {
+  const stored = { primary, standby, epoch: 10, cause: 'promotion', isOpen: true } as const;
+  return { prefix, revision: 100, record: { ...stored, ...fields } };
+}
+
+function feeder(clusterId: bigint, fields: Partial<Checkpoint> = {}, revision = 200) {
+  return { prefix, revision, checkpoint: checkpointOf(clusterId, fields) };
+}
+
+function at(clusterId: bigint, found: Partial<OtherPairs>): OtherPairs {
+  return { clusterId, records: [], checkpoints: [], copies: [], ...found };
+}
+
+function own(fields: Partial<Checkpoint> = { primaryEpoch: 0 }, revision = 50, createRevision = 2) {
+  return { checkpoint: checkpointOf(SOURCE, fields), revision, createRevision };
+}
+
+describe('a succession', () => {
+  const promoted = at(B, { records: [record(B, A)] });
+  const copy = { key: bytes('copy'), origin: A, checkpoint: checkpointOf(SOURCE) };
+  const withRecord = (fields: Partial<PrimaryRecord>) => at(B, { records: [record(B, A, fields)] });
+
+  test.each([
+    ['a record names the former destination', promoted, A, undefined],
+    [
+      'two records lead there',
+      at(B, { records: [record(OTHER, A, { epoch: 5 }), record(B, OTHER)] }),
+      A,
+      undefined,
+    ],
+    ['a new data directory finds its checkpoint', promoted, undefined, own()],
+    ['a new data directory finds a copy', { ...promoted, copies: [copy] }, undefined, undefined],
+    ['the primary has moved away and back', promoted, B, own()],
+    ['a write has succeeded since the record', promoted, A, own({ primaryEpoch: 0 }, 150)],
+    ["an older release's checkpoint precedes the record", promoted, A, own({})],
+    ['both clusters have one ID', at(B, { records: [record(B, B)] }), B, own()],
+  ])('is found if %s', (_, pairs, formerId, found) => {
+    expect(findSuccession(pairs, { sourceId: SOURCE, formerId }, found)?.record.record.epoch).toBe(
+      10,
+    );
+  });
+
+  test.each([
+    ['there is no record', at(B, {}), A, own()],
+    ['the record is of an unrelated pair', promoted, OTHER, own()],
+    ['a restore has changed the ID', { ...promoted, clusterId: OTHER }, B, own()],
+    ['the record is closed', withRecord({ isOpen: false }), A, own()],
+    ['the cluster is a standby again', { ...promoted, checkpoints: [feeder(A)] }, A, undefined],
+    [
+      'a later record names another',
+      at(B, { records: [record(B, A), record(OTHER, B, { epoch: 11 })] }),
+      A,
+      own(),
+    ],
+    ['it has been followed', promoted, A, own({ primaryEpoch: 10 })],
+    ['an older release has written since', promoted, B, own({}, 150)],
+    ['the checkpoint was deleted afterwards', promoted, B, undefined],
+    ['a new pair starts there', promoted, undefined, undefined],
+  ])('is not found if %s', (_, pairs, formerId, found) => {
+    expect(findSuccession(pairs, { sourceId: SOURCE, formerId }, found)).toBeUndefined();
+  });
+
+  test("prefers a copy to the checkpoint from this cluster's earlier time as the primary", () => {
+    const later = { ...copy, checkpoint: checkpointOf(SOURCE, { primaryEpoch: 7 }) };
+    const ids = { sourceId: SOURCE, formerId: A };
+    expect(findSuccession({ ...promoted, copies: [later] }, ids, own())?.base).toBe(
+      later.checkpoint,
+    );
+  });
+});
+
+describe('a demotion', () => {
+  const filter = new KeyFilter({
+    prefixes: [bytes('/dubbo')],
+    excludePrefixes: [],
+    destPrefix: undefined,
+    checkpointPrefix: prefix,
+  });
+  const records = [record(B, A, { isAtStandby: true })];
+  const filtered = (text: string) => ({
+    filter: 'hash',
+    prefix: bytes(text),
+    followsFailback: true,
+  });
+
+  test.each([
+    ['a record', { records }, false],
+    ['a failback', { checkpoints: [feeder(B, { followsFailback: true })] }, true],
+    ['an undo', { records, checkpoints: [feeder(B)] }, true],
+    [
+      'the failback of its prefix',
+      { records, checkpoints: [feeder(B, filtered('/dubbo/'))] },
+      false,
+    ],
+  ])('is shown by %s', (_, found, isStandby) => {
+    expect(findDemotion(at(A, found), own(), filter)).toEqual({ primary: B, isStandby });
+  });
+
+  test.each([
+    ['another source', { checkpoints: [feeder(B)] }, own()],
+    ["a migration's undo", { records, checkpoints: [feeder(B, { source: 'zookeeper' })] }, own()],
+    [
+      'the failback of another prefix',
+      { records, checkpoints: [feeder(B, filtered('/shop/'))] },
+      own(),
+    ],
+    [
+      'a pair that ended earlier',
+      { records, checkpoints: [feeder(B, { followsFailback: true })] },
+      own({}, 400, 300),
+    ],
+  ])('is not shown by %s', (_, found, checkpoint) => {
+    expect(findDemotion(at(A, found), checkpoint, filter)).toBeUndefined();
+  });
+});

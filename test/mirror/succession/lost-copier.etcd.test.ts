@@ -1,0 +1,182 @@
+// @module-tag nightly
+// @module-tag zookeeper
+
+import { rmSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { between, restore } from '../../gateway/kit.ts';
+import { EtcdCluster } from '../../kit/cluster.ts';
+import { GatewayProcess } from '../../kit/gateway.ts';
+import { expectRenewalAfter } from '../../kit/lease-renewal.ts';
+import { Resources } from '../../kit/resources.ts';
+import { programs, run } from '../../replication/rehearsal-kit.ts';
+import { Ensemble } from '../../sources/zookeeper/kit/ensemble.ts';
+import { Shell } from '../../sources/zookeeper/kit/java-client.ts';
+import { OperatorToken } from '../check/operator-token.ts';
+import { MODES, register, startSites, untilGood, untilKeys } from './kit.ts';
+
+const LONG = { timeout: 240_000 };
+
+async function startRegistry() {
+  const stack = new Resources();
+  const ensemble = stack.use(await Ensemble.start());
+  const shell = stack.use(new Shell(ensemble));
+  const provide = async (name: string): Promise<void> => {
+    await shell.run(`open ${name} 30000`);
+    await shell.run(`create ${name} EPHEMERAL /dubbo/${name} address`);
+  };
+  await shell.run('open admin 30000');
+  for (const path of ['/dubbo', '/dubbo/rule'])
+    await shell.run(`create admin PERSISTENT ${path} 1`);
+  for (const name of ['dies', 'lives']) await provide(name);
+  const flags = [...ensemble.flags(), '--prefix=/dubbo'];
+  return { shell, provide, flags, [Symbol.asyncDispose]: () => stack[Symbol.asyncDispose]() };
+}
+
+describe.each(MODES)('%s mode', mode => {
+  test.each([
+    ['a new copier', false],
+    ['a passive instance', true],
+  ])('%s takes over at B, and removes what has ended', LONG, async (_, isHa) => {
+    await using registry = await startRegistry();
+    await using sites = await startSites(mode);
+    using token = new OperatorToken();
+    const flags = [...registry.flags, ...(isHa ? ['--ha', token.flag] : [])];
+    const [first, second] = [await sites.createCopier(flags), await sites.createCopier(flags)];
+    first.start();
+    await untilGood(first);
+    if (isHa) second.start();
+    if (isHa) await second.until(({ ha }) => ha?.standby?.warm === true);
+    await register(sites.a, '/dubbo/native');
+    await sites.service.until(({ copiers }) => copiers?.length === 1);
+
+    await sites.loseA(async () => {
+      await registry.provide('in-flight');
+      await untilKeys(sites.a, '/dubbo/', 'dies in-flight lives native rule');
+    });
+    await first.kill();
+    await registry.shell.run('close dies');
+    await registry.shell.run('delete admin /dubbo/rule');
+    await sites.failOver('--lease-grace=180');
+    if (!isHa) second.start();
+    await untilKeys(sites.b, '/dubbo/', 'in-flight lives native');
+    await untilGood(second);
+  });
+
+  test('a copier with two gateways follows an undone promotion', LONG, async () => {
+    await using registry = await startRegistry();
+    await using sites = await startSites(mode);
+    const { a, b, gateway, service } = sites;
+    await using near = await GatewayProcess.start(between(a, b));
+    await near.untilServing('source');
+    const copier = await sites.createCopier(registry.flags, `${near.address},${gateway.address}`);
+    copier.start();
+    await untilGood(copier);
+    await sites.loseA();
+    await near.program.kill();
+    await sites.failOver();
+    await registry.shell.run('close dies');
+    await registry.shell.run('delete admin /dubbo/rule');
+    await registry.provide('new');
+    await untilKeys(b, '/dubbo/', 'lives new');
+    await untilGood(copier);
+
+    await sites.restartA();
+    const { destination } = await service.status();
+    await sites.command(['promote', '--undo', '--yes', `--cluster-id=${destination.cluster_id}`]);
+    await untilKeys(a, '/dubbo/', 'lives new');
+    await untilKeys(b, '/dubbo/', 'lives new');
+    await untilGood(copier);
+  });
+
+  test('a copier that stays at the old primary says so', LONG, async () => {
+    await using registry = await startRegistry();
+    await using sites = await startSites(mode);
+    const copier = await sites.createCopier(registry.flags, `${sites.a.endpoints}`);
+    copier.start();
+    await untilGood(copier);
+    await sites.service.until(({ copiers }) => copiers?.[0]?.direct === true);
+    await sites.loseA();
+    expect(await sites.failOver()).toContain('it does not write through a gateway');
+    await sites.restartA();
+    await copier.until(({ verdict }) => verdict?.code === 'DEST_NOT_PRIMARY');
+
+    await copier.kill('SIGTERM');
+    await registry.shell.run('close dies');
+    copier.start([`--dest-endpoints=${sites.gateway.address}`]);
+    await untilKeys(sites.b, '/dubbo/', 'lives rule');
+    await untilGood(copier);
+    await sites.failBack();
+  });
+
+  test("the instances of a learner's copier keep its place at the source", LONG, async () => {
+    await using third = await EtcdCluster.start({ programs });
+    await using sites = await startSites(mode);
+    using token = new OperatorToken();
+    const flags = [`--source-endpoints=${third.endpoints}`, '--join', '--prefix=/app/', '--ha'];
+    await run(third, 'put /app/deleted 1', 'put /app/kept 1');
+    const first = await sites.createCopier([...flags, token.flag]);
+    const second = await sites.createCopier([...flags, token.flag]);
+    first.start();
+    await first.caughtUp();
+    second.start();
+    await second.until(({ ha }) => ha?.standby?.warm === true);
+    await sites.service.until(({ copiers }) => copiers?.length === 1);
+    await sites.loseA(async () => {
+      await run(third, 'del /app/deleted', 'put /app/new 1');
+      await untilKeys(sites.a, '/app/', 'kept new');
+    });
+    await first.kill();
+    await sites.failOver();
+    await untilKeys(sites.b, '/app/', 'kept new');
+    await second.caughtUp();
+    expect((await third.etcdctl(['member', 'list'])).trim().split('\n')).toHaveLength(2);
+  });
+});
+
+test(
+  'an unrelated cluster stops the copier, which keeps renewing at a restored one',
+  LONG,
+  async () => {
+    await using registry = await startRegistry();
+    await using sites = await startSites('mirror');
+    await using other = await EtcdCluster.start({ programs });
+    const copier = await sites.createCopier(registry.flags, `${other.endpoints}`);
+    copier.start();
+    await untilGood(copier);
+    await copier.kill('SIGTERM');
+    await sites.failOver();
+
+    copier.start([`--dest-endpoints=${sites.b.endpoints}`]);
+    await copier.until(({ verdict }) => verdict?.code === 'DEST_CHECKPOINT_LOST');
+    await untilKeys(sites.b, '/dubbo', '');
+    await copier.kill('SIGTERM');
+
+    await run(other, 'del --prefix __etcd_syncer__/');
+    await restore(other, 'restored');
+    const [, lease = ''] = (await other.etcdctl(['lease', 'list'])).split('\n');
+    await expectRenewalAfter(() => copier.start(), other, lease);
+    await copier.until(({ verdict }) => verdict?.code === 'DEST_CHECKPOINT_LOST');
+    expect((await copier.status()).phase).toBe('stopped');
+  },
+);
+
+test('a new service cannot take the checkpoint of another prefix', LONG, async () => {
+  await using sites = await startSites('mirror');
+  await using third = await EtcdCluster.start({ programs });
+  await run(third, 'put /shop/a 1', 'put /pay/a 1');
+  const from = ['--source=watch', `--source-endpoints=${third.endpoints}`, '--on-nonempty=merge'];
+  const shop = await sites.createCopier([...from, '--prefix=/shop/']);
+  const intruder = await sites.createCopier(from);
+  shop.start();
+  await shop.caughtUp();
+  intruder.start(['--prefix=/shop/,/pay/']);
+  expect(await intruder.exited(), intruder.output).toBe(3);
+  await shop.kill('SIGTERM');
+  intruder.start(['--prefix=/pay/']);
+  expect(await intruder.exited(), intruder.output).toBe(3);
+  expect(intruder.output).toContain('--checkpoint-prefix=');
+
+  rmSync(shop.dataDir, { recursive: true });
+  shop.start(['--prefix=/shop/,/pay/']);
+  await untilKeys(sites.a, '/pay/', 'a');
+});
