@@ -1,8 +1,8 @@
 import { errorText } from '../../src/base/errors/errors.ts';
 import { startRepeating } from '../../src/base/util/pause.ts';
 import { Writer } from '../../src/etcd/wire/cursor.ts';
-import { Resources } from '../../test/drills/control-plane/resources.ts';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
+import { Resources } from '../../test/kit/resources.ts';
 import { nowMs } from '../measure.ts';
 import { forEachNumber, RawClient } from '../raw-client.ts';
 import { keyAt, nextValue } from './clusters.ts';

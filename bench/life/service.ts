@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import { parse, stringify } from 'yaml';
 import { required } from '../../src/base/util/required.ts';
 import type { Status } from '../../src/server/status/status.ts';
-import { Resources } from '../../test/drills/control-plane/resources.ts';
 import type { EtcdCluster } from '../../test/kit/cluster.ts';
 import { monitorForCrash } from '../../test/kit/crashes.ts';
 import { freePortRange } from '../../test/kit/ports.ts';
 import { type Build, Program } from '../../test/kit/program.ts';
+import { Resources } from '../../test/kit/resources.ts';
 import { Syncer } from '../../test/kit/syncer.ts';
 
 /** Only keeps a run that is stuck from lasting forever. */

@@ -3,7 +3,7 @@ import { PathReturn } from '../../base/net/paths.ts';
 import type { TlsSource } from '../../base/tls/tls.ts';
 import { etcdserverpb as pb } from '../wire/generated/rpc.js';
 import { urlOf } from './endpoint-url.ts';
-import { type Endpoints } from './endpoints.ts';
+import type { Endpoints } from './endpoints.ts';
 import { Http2Calls } from './http2-calls.ts';
 import { toId } from './int64.ts';
 
