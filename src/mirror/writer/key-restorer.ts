@@ -1,5 +1,5 @@
 import type { ServiceError } from '@grpc/grpc-js';
-import { type SyncerError, toSyncerError } from '../../base/errors/errors.ts';
+import { SyncerError, toSyncerError } from '../../base/errors/errors.ts';
 import type { Logger } from '../../base/logger.ts';
 import { type ByteString, EMPTY_BYTES, toByteString } from '../../base/model/bytes.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
@@ -19,7 +19,7 @@ const COLLECT_MS = 1_000;
 const MAX_DELAY_MS = 2_000;
 
 interface KeyRestorerOptions {
-  readonly client: Pick<EtcdClient, 'watch' | 'endpoint'>;
+  readonly client: Pick<EtcdClient, 'watch' | 'endpoint' | 'dropToken'>;
   readonly filter: KeyFilter;
   /** Returns true if the source currently has the key. */
   readonly existsAtSource: (key: ByteString) => boolean;
@@ -142,6 +142,8 @@ export class KeyRestorer {
     { compact_revision, cancel_reason }: pb.WatchResponse,
   ): SyncerError {
     this.#advance(prefix, toNumber(compact_revision) - 1);
-    return toSyncerError(new Error(`the watch was cancelled: ${cancel_reason ?? ''}`));
+    // etcd reports an expired token, or another cluster's, in this way and not as the call's status.
+    this.#options.client.dropToken();
+    return new SyncerError('DEST_REFUSED', `the watch was cancelled: ${cancel_reason ?? ''}`);
   }
 }

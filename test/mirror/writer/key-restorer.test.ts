@@ -7,13 +7,23 @@ import type { EtcdClient } from '../../../src/etcd/client/etcd-client.ts';
 import { KeyRestorer } from '../../../src/mirror/writer/key-restorer.ts';
 import { until } from '../../kit/until.ts';
 
-test('resumes a broken watch after the last event of that watch', async () => {
-  const watches: { prefix: string; from: number; stream: EventEmitter }[] = [];
+/** Starts a restorer for two prefixes, whose client numbers its tokens. */
+async function startRestorer() {
+  const watches: { prefix: string; from: number; token: number; stream: EventEmitter }[] = [];
+  let token = 1;
   const client = {
     endpoint: 'http://destination:2379',
+    dropToken: () => {
+      token += 1;
+    },
     watch: async ({ key, start_revision }: { key: Uint8Array; start_revision: unknown }) => {
       const stream = Object.assign(new EventEmitter(), { cancel: () => undefined });
-      watches.push({ prefix: Buffer.from(key).toString(), from: Number(start_revision), stream });
+      watches.push({
+        prefix: Buffer.from(key).toString(),
+        from: Number(start_revision),
+        token,
+        stream,
+      });
       return stream;
     },
   } as unknown as EtcdClient;
@@ -36,6 +46,19 @@ test('resumes a broken watch after the last event of that watch', async () => {
     10,
   ).run();
   await until(() => watches[1]?.stream.listenerCount('end') === 1, 'both watches');
+  return {
+    watches,
+    async [Symbol.asyncDispose]() {
+      stop.abort();
+      for (const { stream } of watches) stream.emit('end');
+      await running;
+    },
+  };
+}
+
+test('resumes a broken watch after the last event of that watch', async () => {
+  await using restorer = await startRestorer();
+  const { watches } = restorer;
   const [a, b] = watches;
   const deleted = (key: string, revision: number) => [
     { kv: { key: Buffer.from(key), mod_revision: revision } },
@@ -48,7 +71,13 @@ test('resumes a broken watch after the last event of that watch', async () => {
   a?.stream.emit('end');
   await until(() => watches[2]?.stream.listenerCount('end') === 1, 'another watch');
   expect(watches[2]).toMatchObject({ prefix: '/a/', from: 21 });
-  stop.abort();
-  for (const { stream } of watches) stream.emit('end');
-  await running;
+});
+
+test('logs in again after etcd has cancelled a watch', async () => {
+  await using restorer = await startRestorer();
+  const { watches } = restorer;
+  const cancel_reason = 'rpc error: code = Unauthenticated desc = etcdserver: invalid auth token';
+  watches[0]?.stream.emit('data', { created: true, canceled: true, cancel_reason });
+  await until(() => watches[2]?.stream.listenerCount('end') === 1, 'another watch');
+  expect(watches[2]).toMatchObject({ prefix: '/a/', from: 11, token: 2 });
 });
