@@ -17,6 +17,7 @@ const SUITES: Readonly<Record<string, string>> = {
   faults: `npm run test:faults -- --seed ${seed}`,
   drills: 'npm run drills',
   applications: 'npm run drills -- --only applications --source 3.6 --destination 3.6',
+  migration: 'npm run drills -- --only migration --source 3.6',
   gateway: 'npm run drills -- --only gateway --source 3.6',
   simulation: `npx tsx test/replica/simulation/main.ts --seed ${seed} --runs ${SEEDS_PER_DAY}`,
   lifecycle: `npm run drills -- --only lifecycle --releases 3.5,3.6,3.7 --seed ${seed} --minutes 60 --timeout 300`,

@@ -15,7 +15,7 @@ jobs:
       fail-fast: false
       matrix:
         # The suites of scripts/nightly.ts.
-        suite: [tests, newest-node, mutations, oracle, newest-etcd, faults, drills, applications, gateway, simulation, lifecycle, lifecycle-sites, power-loss]
+        suite: [tests, newest-node, mutations, oracle, newest-etcd, faults, drills, applications, migration, gateway, simulation, lifecycle, lifecycle-sites, power-loss]
     runs-on: ubuntu-latest
     timeout-minutes: 360
     steps:
@@ -42,10 +42,13 @@ jobs:
           echo "VAULT_BIN=$RUNNER_TEMP/applications/bin/vault" >> "$GITHUB_ENV"
           echo "COREDNS_BIN=$RUNNER_TEMP/applications/bin/coredns" >> "$GITHUB_ENV"
 
-      - name: Install HAProxy and kube-apiserver
+      - name: Install HAProxy
+        if: matrix.suite == 'migration' || matrix.suite == 'gateway'
+        run: sudo apt-get install --yes --no-install-recommends haproxy
+
+      - name: Install kube-apiserver
         if: matrix.suite == 'gateway'
         run: |
-          sudo apt-get install --yes --no-install-recommends haproxy
           "$CONDA/bin/conda" create --yes --prefix "$RUNNER_TEMP/kubernetes" \
             --override-channels --channel conda-forge kubernetes-server=1.34.3
           echo "KUBE_APISERVER_BIN=$RUNNER_TEMP/kubernetes/bin/kube-apiserver" >> "$GITHUB_ENV"

@@ -16,6 +16,7 @@ import { learner } from './learner.ts';
 import { leases } from './leases.ts';
 import { lifecycle } from './lifecycle/drill.ts';
 import { lockedOut } from './locked-out.ts';
+import { migration } from './migration/drill.ts';
 import { outage } from './outage.ts';
 import { packages, packagesArm64 } from './packages/drill.ts';
 import { passwords } from './passwords.ts';
@@ -52,6 +53,7 @@ const DRILLS: readonly Drill[] = [
   passwords,
   patroni,
   applications,
+  migration,
   gateway,
   kubernetes,
   replicaKills,
@@ -119,7 +121,8 @@ ${DRILLS.map(({ name, about }) => `  ${name.padEnd(24)}  ${about}`).join('\n')}
   --shutdowns <n>        SIGTERMs of the active instance (10)
   --changes <n>          leader changes at the source (10)
   --outage <seconds>     length of the uninterrupted destination outage (60)
-  --deciding <seconds>   time from the loss of a site to the failover in applications (90)
+  --deciding <seconds>   time from the loss of a site to the failover in applications and
+                         migration (90)
   --windows <n>          measurement windows, both with and without etcd-syncer (8)
   --window <seconds>     length of a window (5)
   --apart                pin the source and the load to one CPU, and the rest to another

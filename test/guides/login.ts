@@ -21,13 +21,22 @@ const INSTALL = [
 /** Like a site's launcher, this ends the shell even if the test's process is killed. */
 const LOOPBACK_ONLY = ['setpriv', '--pdeathsig=KILL', 'unshare', '--net'];
 
+/** Opens a shell that ends with the test at the latest. */
+export function logIn(network: readonly string[] = LOOPBACK_ONLY): Promise<Shell> {
+  return openShell(network, shell => onTestFinished(() => shell[Symbol.asyncDispose]()));
+}
+
 /**
  * Opens root's shell on a host that has etcd and etcd-syncer. The host's processes and files end
- * with the shell, at the latest after the test.
+ * with the shell.
  *
  * @param network enters the host's network namespace
+ * @param own arranges for the shell's disposal
  */
-export async function logIn(network: readonly string[] = LOOPBACK_ONLY): Promise<Shell> {
+export async function openShell(
+  network: readonly string[],
+  own: (shell: Shell) => void,
+): Promise<Shell> {
   const { etcd } = await binariesFor('3.6');
   const shell = new Shell({
     launcher: [...network, 'unshare', '--mount', '--pid', '--mount-proc', '--kill-child'],
@@ -38,7 +47,7 @@ export async function logIn(network: readonly string[] = LOOPBACK_ONLY): Promise
       UNITS: join(import.meta.dirname, '../../deploy/systemd'),
     },
   });
-  onTestFinished(() => shell[Symbol.asyncDispose]());
+  own(shell);
   for (const command of INSTALL) await shell.run(command);
   return shell;
 }

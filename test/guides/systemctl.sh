@@ -9,7 +9,13 @@ case "$*" in
     unit=$UNITS/$3.service
     variables=$(sed -n 's/^Environment=//p' "$unit")
     arguments=$(sed -n 's|%S|/var/lib|g; s/^ExecStart=.*main\.js //p' "$unit")
-    env $variables etcd-syncer $arguments >"$3.log" 2>&1 &
+    env $variables etcd-syncer $arguments >>"$3.log" 2>&1 &
+    echo $! >"/run/$3.pid"
+    ;;
+  'disable --now '*)
+    pid=$(cat "/run/$3.pid")
+    kill "$pid"
+    tail --pid="$pid" --sleep-interval=0.1 --follow /dev/null
     ;;
   *)
     echo "the guides' systemctl does not support: $*" >&2

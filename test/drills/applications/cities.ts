@@ -35,7 +35,7 @@ export interface Etcd {
   readonly registry: View;
 }
 
-/** Two sites, each with a host for applications, and with three members unless it is a control run. */
+/** Two sites, each with a host for applications, and with a cluster unless it is a control run. */
 export class Cities {
   readonly conditions: Conditions;
   readonly dir: string;
@@ -60,11 +60,12 @@ export class Cities {
     programs: Programs,
     conditions: Conditions,
     clusterSites: readonly SiteName[],
+    { size, isAged } = { size: 3, isAged: true },
   ): Promise<Cities> {
     const dir = mkdtempSync(join(tmpdir(), 'etcd-syncer-cities-'));
     resources.use({ [Symbol.asyncDispose]: () => rm(dir, { recursive: true, force: true }) });
     const sites = resources.use(await Sites.create());
-    const members = { a: await sites.a.addHosts(3), b: await sites.b.addHosts(3) };
+    const members = { a: await sites.a.addHosts(size), b: await sites.b.addHosts(size) };
     const hosts = { a: await sites.a.addHost(), b: await sites.b.addHost() };
     const addresses = [...members.a, ...members.b, hosts.a, hosts.b].map(host => host.address());
     const pki = await createPki(dir, [GATEWAY_NAME, '127.0.0.1', ...addresses], conditions.hasAuth);
@@ -94,7 +95,7 @@ export class Cities {
         }),
       );
       const access = [cluster.endpoints[0] ?? '', pki.root];
-      if (site === 'a') await runCommand(programs.goClients, ['age', ...access]);
+      if (site === 'a' && isAged) await runCommand(programs.goClients, ['age', ...access]);
       if (conditions.hasAuth) await enableAuth(cluster, site === 'a' ? SOURCE_USERS : []);
       const registry = resources.use(
         new View(LOOPBACK, [programs.goClients, 'observe', ...access]),
@@ -139,7 +140,7 @@ export class Cities {
 
 const SOURCE_USERS = [
   'role add shop',
-  ...['rpc/', '/skydns/', '/vault/', '/service/'].map(
+  ...['rpc/', '/dubbo', '/skydns/', '/vault/', '/service/'].map(
     prefix => `role grant-permission shop readwrite --prefix ${prefix}`,
   ),
   `user add ${LOGIN}`,

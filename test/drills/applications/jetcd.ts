@@ -7,7 +7,12 @@ import type { Library } from './registry.ts';
 const VERSION = '0.8.5';
 const SOURCE = fileURLToPath(new URL('Jetcd.java', import.meta.url));
 /** Many of these processes share two cores. */
-const SMALL_JVM = ['-XX:TieredStopAtLevel=1', '-XX:+UseSerialGC', '-XX:-UsePerfData', '-Xmx64m'];
+export const SMALL_JVM = [
+  '-XX:TieredStopAtLevel=1',
+  '-XX:+UseSerialGC',
+  '-XX:-UsePerfData',
+  '-Xmx64m',
+];
 
 export const jetcd: Library = {
   name: 'jetcd',

@@ -12,7 +12,7 @@ test.each([
   expect(unindented(source)).toContain(unindented(settingsOf(heading)));
 });
 
-test.each(['go-zero', 'grpc-proxy', 'CoreDNS', 'Vault', 'Patroni'])(
+test.each(['go-zero', 'grpc-proxy', 'CoreDNS', 'Vault', 'Patroni', 'Dubbo'])(
   "the manual's settings for %s have the examples that the drill replaces",
   heading => expect(settingsOf(heading)).toMatch(/etcd\.example\.com:23790.*\/etc\/shop\//s),
 );

@@ -9,7 +9,7 @@ export const LOGIN = 'shop:PASSWORD';
 export interface Pki {
   /** Also has the CA's key, for `init`. */
   readonly root: string;
-  /** Also has `proxy.crt` and `proxy.key`. */
+  /** Also has `proxy.crt` and `proxy.key`, and `shop.pem`, which logs in by its common name. */
   readonly application: string;
   readonly server: Identity;
 }
@@ -37,6 +37,8 @@ export async function createPki(
   // grpc-proxy and etcd's JSON API, which Patroni uses, refuse a common name.
   const application = await folderFor('', hasAuth ? LOGIN : '');
   await application.issue(authority, 'proxy', { name: 'proxy', hosts });
+  const shop = await authority.issue({ name: 'shop', ...CLIENT_ONLY });
+  application.write('shop.pem', `${shop.cert}\n${shop.key}`);
   const server = await root.issue(authority, 'server', { name: 'etcd', hosts });
   return {
     root: root.dir,

@@ -34,7 +34,7 @@ export class Service implements AsyncDisposable {
     return this.kill();
   }
 
-  protected send(line: string): void {
+  send(line: string): void {
     this.#daemon?.child.stdin.write(`${line}\n`);
   }
 

@@ -1,6 +1,7 @@
 // The Go clients of the applications drill. registry.ts describes what they read and print.
 //
 //	clients resolver provide|consume ADDRESS CREDENTIALS_DIR
+//	clients dubbo provide|consume ADDRESS CREDENTIALS_DIR
 //	clients go-zero provide|consume CONFIG_FILE
 //	clients observe|age ADDRESS CREDENTIALS_DIR
 //	clients lookup SERVER NAME
@@ -25,6 +26,8 @@ func main() {
 	switch args := os.Args[2:]; os.Args[1] {
 	case "resolver":
 		serve(grpcResolver{connect(args[1], args[2])}, args[0])
+	case "dubbo":
+		serve(dubbo{connect(args[1], args[2])}, args[0])
 	case "go-zero":
 		serve(loadGoZero(args[1]), args[0])
 	case "observe":

@@ -26,20 +26,27 @@ func observe(address, credentials string) {
 	}))
 	var shown []string
 	for range time.Tick(pollInterval) {
-		response, err := client.Get(context.Background(), service+"/", clientv3.WithPrefix(), clientv3.WithSerializable())
+		response, err := client.Txn(context.Background()).Then(list(service+"/"), list(dubboProviders)).Commit()
 		if err != nil {
 			log.Println(err)
 			continue
 		}
 		var values []string
-		for _, kv := range response.Kvs {
+		for _, kv := range response.Responses[0].GetResponseRange().Kvs {
 			values = append(values, string(kv.Value))
+		}
+		for _, kv := range response.Responses[1].GetResponseRange().Kvs {
+			values = append(values, dubboValueOf(kv.Key))
 		}
 		if !slices.Equal(values, shown) {
 			show(values)
 		}
 		shown = values
 	}
+}
+
+func list(prefix string) clientv3.Op {
+	return clientv3.OpGet(prefix, clientv3.WithPrefix(), clientv3.WithSerializable())
 }
 
 // age puts the cluster's revision and raft index well ahead of a new standby's.

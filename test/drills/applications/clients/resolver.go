@@ -35,25 +35,33 @@ func connect(address, credentials string, options ...grpc.DialOption) *clientv3.
 type grpcResolver struct{ client *clientv3.Client }
 
 func (r grpcResolver) provide(name string, ttl int64) {
+	manager := must(endpoints.NewManager(r.client, service))
+	keepRegistered(r.client, name, ttl, func(ctx context.Context, lease clientv3.OpOption) error {
+		return manager.AddEndpoint(ctx, service+"/"+name, endpoints.Endpoint{Addr: name}, lease)
+	})
+}
+
+// announcement puts a provider's key, with this lease.
+type announcement func(ctx context.Context, lease clientv3.OpOption) error
+
+func keepRegistered(client *clientv3.Client, name string, ttl int64, announce announcement) {
 	for ; ; time.Sleep(time.Second) {
-		log.Println("the registration has ended:", name, r.register(name, ttl))
+		log.Println("the registration has ended:", name, register(client, ttl, announce))
 	}
 }
 
 // register returns when the client gives up the lease.
-func (r grpcResolver) register(name string, ttl int64) error {
+func register(client *clientv3.Client, ttl int64, announce announcement) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
-	lease, err := r.client.Grant(ctx, ttl)
+	lease, err := client.Grant(ctx, ttl)
 	if err != nil {
 		return err
 	}
-	manager := must(endpoints.NewManager(r.client, service))
-	err = manager.AddEndpoint(ctx, service+"/"+name, endpoints.Endpoint{Addr: name}, clientv3.WithLease(lease.ID))
-	if err != nil {
+	if err := announce(ctx, clientv3.WithLease(lease.ID)); err != nil {
 		return err
 	}
-	renewals, err := r.client.KeepAlive(context.Background(), lease.ID)
+	renewals, err := client.KeepAlive(context.Background(), lease.ID)
 	for range renewals {
 	}
 	return err
