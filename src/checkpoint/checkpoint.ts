@@ -113,6 +113,7 @@ export function encodeCheckpoint(checkpoint: Checkpoint): Uint8Array {
     lease_series: checkpoint.leaseSeries?.map(series => series.toString(16)),
     primary_epoch: checkpoint.primaryEpoch,
     indirect: checkpoint.isIndirect || undefined,
+    watches: checkpoint.watches,
     history: checkpoint.history,
     diverged: checkpoint.diverged,
     doubt: checkpoint.doubt?.slice(0, MAX_DOUBT_LENGTH),
@@ -270,6 +271,7 @@ const COMMON_FIELDS = z.object({
   lease_series: lenient(validItems(HEX_ID)),
   primary_epoch: lenient(NATURAL),
   indirect: FLAG,
+  watches: lenient(NATURAL),
   follows_failback: FLAG,
   serves_other_pairs: FLAG,
   audited: lenient(
@@ -332,6 +334,7 @@ export function decodeCheckpoint(bytes: Uint8Array): Checkpoint {
     leaseSeries: fields.lease_series,
     primaryEpoch: fields.primary_epoch,
     isIndirect: fields.indirect,
+    watches: fields.watches,
     history: fields.history,
     diverged: fields.diverged,
     doubt: fields.doubt,

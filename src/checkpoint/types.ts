@@ -78,6 +78,8 @@ export interface Checkpoint {
   readonly primaryEpoch?: number | undefined;
   /** True if the pair writes through another address than a member's own, such as a gateway's. */
   readonly isIndirect?: boolean | undefined;
+  /** How many watches the writer keeps open at a destination that has failed over. */
+  readonly watches?: number | undefined;
   /**
    * When `resync` last accepted a new history of the source, as Unix time in milliseconds;
    * undefined if it never has. It serves as an epoch; see validateHistory.

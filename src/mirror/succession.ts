@@ -113,7 +113,11 @@ export class SuccessionWatch {
     // The caller retries this.
     if (claim === 'outdated') throw new SyncerError('DEST_UNREACHABLE', FAILED_OVER);
     if (demotion?.isStandby) throw notPrimaryError(demotion);
-    return { primaryEpoch, isIndirect: await isIndirect(client) };
+    const filter = keyFilterOf(this.#context.config);
+    // See KeyRestorer.
+    const isWatching = primaryEpoch > 0 && filter.sharesKeys;
+    const watches = isWatching ? filter.destinationPrefixes.length : undefined;
+    return { primaryEpoch, isIndirect: await isIndirect(client), watches };
   }
 
   /** Replaces the checkpoint if a succession is due. */

@@ -51,7 +51,8 @@ describe('nextRole', () => {
   const command = { promotion: 'waiting', isPromoteCommand: true } as const;
 
   test.each<[Name, ErrorCode, Partial<Facts>, string]>([
-    ['replicating', 'DEST_PERMISSION', {}, 'stopped, cause'],
+    ['replicating', 'DEST_PERMISSION', {}, 'paused, cause'],
+    ['replicating', 'DEST_FENCED', {}, 'stopped, cause'],
     ['replicating', 'SOURCE_UNAUTHORISED', {}, 'paused, cause'],
     ['paused', 'SOURCE_UNAUTHORISED', {}, 'stopped, cause'],
     ['replicating', 'SEAT_LEFT', { canRejoin: true }, 'stopped, cause'],
@@ -94,7 +95,7 @@ describe('nextRole', () => {
     ['connecting', 'DEST_PROMOTED', {}, 'stopped, cause'],
     ['connecting', 'DEST_PROMOTED', { afterPromote: true }, 'promoting, cause'],
     ['connecting', 'DEST_PROMOTED', command, 'promoting, cause'],
-    ['promoting', 'DEST_PERMISSION', {}, 'stopped, cause'],
+    ['promoting', 'DEST_PERMISSION', {}, 'paused, cause'],
   ])('%s, %s with %j: %s', (from, code, facts, expected) => {
     const error = new SyncerError(code, '');
     const { role, report, refusal } = nextRole(

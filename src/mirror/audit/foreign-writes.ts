@@ -65,6 +65,7 @@ export class ForeignWrites implements Disposable {
     }
   }
 
+  /** Closes the watches. A later call of `between` opens new ones. */
   [Symbol.dispose](): void {
     for (const watch of this.#watches.splice(0)) watch[Symbol.dispose]();
   }

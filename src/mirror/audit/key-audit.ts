@@ -135,6 +135,8 @@ export class KeyAudit implements Disposable {
       this.#needsScan = true;
       if (this.#leftovers) this.#leftovers.needsScan = true;
     }
+    // An open watch would block the undo of the promotion that made the destination a primary.
+    if (writer.checkpoint?.primaryEpoch) this.#writes[Symbol.dispose]();
     this.#mark = current;
     await this.#strays.confirm(async at => (await writerOf(this.#options, at)) === 'other');
     await this.#leftovers?.update();

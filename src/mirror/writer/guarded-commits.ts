@@ -103,6 +103,7 @@ const LINEAGE = [
   'leaseSeries',
   'primaryEpoch',
   'isIndirect',
+  'watches',
 ] as const;
 type Lineage = Pick<Checkpoint, 'source' | 'audited' | (typeof LINEAGE)[number]>;
 

@@ -33,7 +33,7 @@ export interface LocalPosition extends SourceIdentity {
 }
 
 /** What a claim records about a destination that may be the primary of another pair. */
-export type DestinationFacts = Pick<Checkpoint, 'primaryEpoch' | 'isIndirect'>;
+export type DestinationFacts = Pick<Checkpoint, 'primaryEpoch' | 'isIndirect' | 'watches'>;
 
 /**
  * Checks that replication can continue from the destination's checkpoint.

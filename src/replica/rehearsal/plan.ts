@@ -18,6 +18,7 @@ import { refuseOtherSource } from '../../learner/membership/learner-member.ts';
 import { requireKnownLearner } from '../../learner/membership/source-access.ts';
 import { listMembers, newMemberId } from '../../learner/membership/source-members.ts';
 import { saveWarnings } from '../../old-source/save-rehearsal.ts';
+import { countCopiersWatches } from '../../server/status/probes/copier-watch.ts';
 import { discover, STRAGGLER_MS } from '../../transport/discovery.ts';
 import { formatId } from '../../transport/peer-http.ts';
 import { MemberClients } from '../adoption/member-clients.ts';
@@ -139,13 +140,15 @@ export async function warnOfRestarts(
   }
 }
 
-/** Leaves out the short watches with which etcd-syncer samples a promoted cluster's writes. */
+/** Leaves out the copiers' watches, and the short ones with which etcd-syncer samples writes. */
 export async function countLastingWatchers(
+  context: Context,
   ports: readonly ClientPort[],
   signal: AbortSignal,
 ): Promise<number> {
+  const ofCopiers = await countCopiersWatches(context);
   for (let waitedMs = 0; ; waitedMs += WATCHERS_POLL_MS) {
-    const count = await countWatchers(ports);
+    const count = Math.max(0, (await countWatchers(ports)) - ofCopiers);
     if (count === 0 || waitedMs >= WATCHERS_MS) return count;
     await pause(WATCHERS_POLL_MS, signal);
   }
@@ -192,7 +195,9 @@ async function inspectStandby(context: Context, request: UndoRequest): Promise<C
   using clients = await logIn(context, peers, responding);
   const { client } = required(clients.all[0], "a member's client");
   const ports = clients.all.map(({ port }) => port);
-  const watchers = promotion.keepsHistory ? 0 : await countLastingWatchers(ports, request.signal);
+  const watchers = promotion.keepsHistory
+    ? 0
+    : await countLastingWatchers(context, ports, request.signal);
   if (watchers > 0) blockers.push(describeOpenWatches(watchers));
   const databaseBytes = toNumber((await client.status()).dbSize);
   const shortage = await diskSpaceShortage(config.dataDir.path, databaseBytes);

@@ -352,7 +352,7 @@ export class UndoSteps implements ReportedOperation<UndoStep> {
     const watchers =
       this.#isFailover || this.#options.promotion.keepsHistory
         ? 0
-        : await countLastingWatchers(this.#adopted.clientPorts, signal);
+        : await countLastingWatchers(this.#context, this.#adopted.clientPorts, signal);
     this.#mayHaveClients = this.#isFailover;
     this.#isOffline = this.#isFailover && !this.#host.isReceiving;
     if (watchers > 0 && !this.#mayHaveClients)

@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { between, restore } from '../../gateway/kit.ts';
 import { EtcdCluster } from '../../kit/cluster.ts';
-import { GatewayProcess } from '../../kit/gateway.ts';
+import { clusterIdAt, GatewayProcess } from '../../kit/gateway.ts';
 import { expectRenewalAfter } from '../../kit/lease-renewal.ts';
 import { Resources } from '../../kit/resources.ts';
 import { programs, run } from '../../replication/rehearsal-kit.ts';
@@ -65,7 +65,7 @@ describe.each(MODES)('%s mode', mode => {
   test('a copier with two gateways follows an undone promotion', LONG, async () => {
     await using registry = await startRegistry();
     await using sites = await startSites(mode);
-    const { a, b, gateway, service } = sites;
+    const { a, b, gateway } = sites;
     await using near = await GatewayProcess.start(between(a, b));
     await near.untilServing('source');
     const copier = await sites.createCopier(registry.flags, `${near.address},${gateway.address}`);
@@ -81,8 +81,8 @@ describe.each(MODES)('%s mode', mode => {
     await untilGood(copier);
 
     await sites.restartA();
-    const { destination } = await service.status();
-    await sites.command(['promote', '--undo', '--yes', `--cluster-id=${destination.cluster_id}`]);
+    const id = await clusterIdAt(b.endpoints[0]);
+    await sites.command(['promote', '--undo', '--yes', `--cluster-id=${id}`]);
     await untilKeys(a, '/dubbo/', 'lives new');
     await untilKeys(b, '/dubbo/', 'lives new');
     await untilGood(copier);

@@ -11,6 +11,8 @@ export interface CopierStatus {
   readonly direct: boolean;
   /** After a promotion: true once it writes to the new primary. */
   readonly arrived?: boolean | undefined;
+  /** How many watches it keeps open there. */
+  readonly watches?: number | undefined;
 }
 
 export type CopierOccasion = 'standby' | 'rehearsal' | 'promotion';

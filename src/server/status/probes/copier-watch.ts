@@ -22,6 +22,8 @@ const COPIERS = z.array(
     cluster_id: z.string(),
     prefix: z.string().optional(),
     direct: z.boolean(),
+    arrived: z.boolean().optional(),
+    watches: z.int().optional(),
   }),
 );
 
@@ -33,14 +35,9 @@ export class CopierWatch {
   #copiers: readonly CopierStatus[] = [];
 
   constructor(context: Context) {
-    const { config, logger } = context;
     this.#context = context;
-    this.#reader = new OtherPairsReader(config.checkpointPrefix);
-    this.#file = evidenceFile<readonly CopierStatus[]>(
-      config.dataDir.evidence('copiers'),
-      COPIERS,
-      logger,
-    );
+    this.#reader = new OtherPairsReader(context.config.checkpointPrefix);
+    this.#file = copiersFile(context);
   }
 
   get status(): readonly CopierStatus[] | undefined {
@@ -63,7 +60,8 @@ export class CopierWatch {
     const side = mode === 'replica' ? primary : 'destination';
     const pairs = await access.use(side, client => this.#reader.read(client, []), signal);
     const found = describeCopiers(pairs, pair, { isStandby: side !== primary });
-    const copiers = primary === 'source' ? found.map(({ arrived: _, ...rest }) => rest) : found;
+    const copiers =
+      primary === 'source' ? found.map(({ arrived: _, watches: __, ...rest }) => rest) : found;
     if (isDeepStrictEqual(copiers, this.#copiers)) return;
     this.#copiers = copiers;
     await this.#file.save(copiers);
@@ -92,6 +90,16 @@ export class CopierWatch {
   }
 }
 
+/** Counts the watches of the copiers at the promoted cluster. They start afresh after its undo. */
+export async function countCopiersWatches(context: Context): Promise<number> {
+  const copiers = (await copiersFile(context).load()) ?? [];
+  return copiers.reduce((sum, { arrived, watches = 0 }) => sum + (arrived ? watches : 0), 0);
+}
+
+function copiersFile({ config, logger }: Context): Evidence<readonly CopierStatus[]> {
+  return evidenceFile<readonly CopierStatus[]>(config.dataDir.evidence('copiers'), COPIERS, logger);
+}
+
 /** @param pair the IDs of the pair's own clusters */
 export function describeCopiers(
   pairs: OtherPairs,
@@ -101,11 +109,14 @@ export function describeCopiers(
   const epoch = findPromotion(pairs)?.record.epoch ?? Number.POSITIVE_INFINITY;
   return findCopiers(pairs, isStandby)
     .filter(({ clusterId }) => !pair.includes(clusterId))
-    .map(({ source = 'raft', clusterId, prefix, isIndirect, primaryEpoch = 0, writer }) => ({
-      source,
-      cluster_id: clusterId.toString(16),
-      ...(prefix && { prefix: fromByteString(prefix).toString() }),
-      direct: isIndirect !== true,
-      arrived: primaryEpoch >= epoch && writer !== SUCCESSOR_WRITER,
-    }));
+    .map(
+      ({ source = 'raft', clusterId, prefix, isIndirect, primaryEpoch = 0, writer, watches }) => ({
+        source,
+        cluster_id: clusterId.toString(16),
+        ...(prefix && { prefix: fromByteString(prefix).toString() }),
+        direct: isIndirect !== true,
+        arrived: primaryEpoch >= epoch && writer !== SUCCESSOR_WRITER,
+        ...(watches && { watches }),
+      }),
+    );
 }

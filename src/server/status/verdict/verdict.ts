@@ -385,13 +385,14 @@ function needsSnapshot({ state }: { readonly state: string }): boolean {
   return state === 'behind' || state === 'installing';
 }
 
-/** A process that still serves its status in this phase has an error at the source, or a full disk. */
+/** A process that still serves its status in this phase renews leases, or waits for disk space. */
 function assessStopped({ last_errors }: Status): Assessment {
-  const cause = last_errors.findLast(
-    ({ code }) => canAffect(code, 'here') || canAffect(code, 'source'),
-  );
-  const isHere = cause !== undefined && canAffect(cause.code, 'here');
-  const side = isHere ? 'here' : 'source';
+  const sidesOf = ({ code }: { readonly code: string }): Side[] => {
+    const stops = isErrorCode(code) && ERROR_CODES[code].effect === 'stops';
+    const sides: Side[] = stops ? ['here', 'source', 'destination'] : ['here', 'source'];
+    return sides.filter(side => canAffect(code, side));
+  };
+  const [side = 'source'] = last_errors.map(sidesOf).findLast(sides => sides.length > 0) ?? [];
   return { kind: 'stopped', side, state: 'bad', text: 'Replication has stopped', detail: '' };
 }
 
