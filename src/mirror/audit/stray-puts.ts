@@ -1,5 +1,6 @@
 import * as z from 'zod';
 import type { ByteString } from '../../base/model/bytes.ts';
+import { isWrittenBySubscriber } from '../../base/model/dubbo.ts';
 import type { KeyFilter } from '../../base/model/key-filter.ts';
 import type { Change } from '../../old-source/change.ts';
 import type { AuditStatus } from '../../server/status/fields/audit-status.ts';
@@ -44,7 +45,7 @@ export class StrayPuts {
   /** Ignores deletions, because leases cause them too. */
   add({ key, value, revision }: Change): void {
     if (value === undefined || this.#candidates.size >= MAX_CANDIDATES) return;
-    if (!this.#filter.isTarget(key)) return;
+    if (!this.#filter.isTarget(key) || isWrittenBySubscriber(key, value)) return;
     if (this.#states.resolved.getKeyHead(this.#filter.unmap(key)) === undefined)
       this.#candidates.set(revision, key);
   }

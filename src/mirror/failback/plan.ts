@@ -95,6 +95,11 @@ function hasSameFilter(clusters: Clusters, config: Config, reverse: Config): boo
 
 export function checkpointWarnings({ old, promoted }: Clusters): readonly string[] {
   const record = checkpointBetween(old, promoted);
+  // Such a copier has left its checkpoint behind.
+  const hasFollowed = ({ clusterId, primaryEpoch = 0 }: Checkpoint): boolean =>
+    promoted.checkpoints.some(
+      each => each.clusterId === clusterId && (each.primaryEpoch ?? 0) > primaryEpoch,
+    );
   return [
     record?.opening?.areLeasesSettled === false &&
       'the promotion has not finished revoking unused leases: after a failback now, those that still have a raised TTL expire only after --lease-ttl-floor',
@@ -103,7 +108,7 @@ export function checkpointWarnings({ old, promoted }: Clusters): readonly string
     record?.keepsForeign === true &&
       'the promoted cluster was filled with --on-nonempty=merge: the keys of its other writers are copied to the old primary too',
     ...old.checkpoints
-      .filter(each => isActive(each) && each.clusterId !== promoted.clusterId)
+      .filter(each => isActive(each) && each.clusterId !== promoted.clusterId && !hasFollowed(each))
       .map(
         each => `${nameOf(each)} is replicated to the old primary: stop that if the keys overlap`,
       ),

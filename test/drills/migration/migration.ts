@@ -218,7 +218,7 @@ async function finish(run: Run): Promise<void> {
   await Promise.all(ensemble.servers.map(server => server.stop()));
   await checks.after('etcd alone', both);
   await providers.churnIn([]);
-  await operator.untilPrints(run.pairHost, STATUS, CAN_FAIL_OVER);
+  await untilGood(run, run.pairHost);
   run.findings.figure(`${run.name}: providers that died`, providers.dead.length);
 }
 

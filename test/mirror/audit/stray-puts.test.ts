@@ -28,6 +28,7 @@ test.each<[string, [string, number, 'deletion'?]]>([
   ['a put outside the scope', ['/a/new', 5]],
   ['a put of a replicated key', ['/b/replicated', 5]],
   ['a deletion', ['/b/new', 5, 'deletion']],
+  ["a Dubbo consumer's put", ['/b/Shop/consumers/consumer%3A%2F%2F10.0.0.7', 5]],
   ["the pair's own put", ['/b/new', OWN_REVISION]],
 ])('ignores %s', async (_, write) => {
   expect((await after(write)).status).toBeUndefined();

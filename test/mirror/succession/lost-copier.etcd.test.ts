@@ -81,7 +81,7 @@ describe.each(MODES)('%s mode', mode => {
     await untilGood(copier);
 
     await sites.restartA();
-    const id = await clusterIdAt(b.endpoints[0]);
+    const id = await clusterIdAt(String(b.endpoints[0]));
     await sites.command(['promote', '--undo', '--yes', `--cluster-id=${id}`]);
     await untilKeys(a, '/dubbo/', 'lives new');
     await untilKeys(b, '/dubbo/', 'lives new');

@@ -12,7 +12,7 @@ import {
 import { raiseHighestEpoch, readHighestEpoch } from '../../../clusters/primary/highest-epoch.ts';
 import type { OpenDestination, PairAccess } from '../../../clusters/primary/pair-access.ts';
 import { PairPoller } from '../../../clusters/primary/pair-poller.ts';
-import type { PrimaryRecord } from '../../../clusters/primary/record.ts';
+import type { PrimaryRecord, Roles } from '../../../clusters/primary/record.ts';
 import {
   findProblem,
   hasLost,
@@ -171,8 +171,13 @@ export class PrimaryWatch {
       };
     }
     if (facts.reversals > 0) return { ...pair, source: await readSource() };
-    // A mirror that was never promoted has no reason to ask its source.
-    if (pair.destination.records.length === 0) return pair;
+    // A mirror that was never promoted has no reason to ask its source. Other records are those of
+    // the destination's own pair.
+    const { records, unreadable } = pair.destination;
+    const isOwn = ({ primary, standby }: Roles): boolean =>
+      [primary, standby].includes(known.source.clusterId ?? primary);
+    if (![...records, ...unreadable].some(isOwn))
+      return { ...pair, destination: { ...pair.destination, records: [] } };
     return { ...pair, source: (await readSource().catch(this.#poller.logFailure)) ?? known.source };
   }
 
